@@ -4682,6 +4682,53 @@ paths:
                 "$ref": "#/components/schemas/queue.finished.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /jobset/hashes:
+    post:
+      operationId: "jobset.hashes"
+      summary: "List the hashes of a job set"
+      description: "Lists the `jobset_hashes` of a set's jobs, in the order in which they joined. A repeated `submit` uses them to find new items. Jobs without a hash are omitted, so a page can be empty although it has `after`. A set has no hashes once it is `shrunk`, or after a migration.\n\nPermission: `jobset.hashes`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "jobset"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/jobset.hashes"
+            example:
+              topic: "parts"
+              name: "import-42"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/jobset.hashes"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/jobset.hashes.reply"
+              example:
+                hashes: []
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/jobset.hashes.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
     post:
       operationId: "raw.publish"
@@ -7763,6 +7810,15 @@ components:
             minLength: 1
             maxLength: 512
           description: "One key for each message. A message is a duplicate if the set has a job with its key. The set must be `keyed`, and its `added` may exceed `jobset_offset`. Requires `jobset`."
+        jobset_hashes:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "One hash for each message, as 16 lowercase hexadecimal digits that are not all 0. The set stores it with the job, and `jobset.hashes` returns it. Requires `jobset`."
         use_reserve:
           type: "boolean"
           description: "For a worker that continues an accepted job. The messages may use up to twice the limits of a quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis."
@@ -15040,6 +15096,71 @@ components:
           description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "jobs"
+    jobset.hashes:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the set."
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the set."
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "The `after` of the previous page."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "name"
+    jobset.hashes.reply:
+      type: "object"
+      properties:
+        hashes:
+          type: "array"
+          items:
+            type: "string"
+          description: "The hashes of up to 4,096 jobs."
+        after:
+          type: "string"
+          description: "Cursor for the next page. Absent on the last page."
+      required:
+        - "hashes"
     FoundTopic:
       type: "object"
       properties:
@@ -15712,7 +15833,7 @@ components:
         disk_required:
           type: "integer"
           format: "int64"
-          description: "Free bytes below which publishes are rejected; 0 without segment files."
+          description: "Free bytes below which publishes are rejected."
         segments:
           type: "integer"
           format: "int64"

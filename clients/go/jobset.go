@@ -79,12 +79,11 @@ func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo
 	if err != nil {
 		return JobSetInfo{}, err
 	}
-	return s.open(ctx, o, 0)
+	return s.open(ctx, o)
 }
 
-func (s *JobSet) open(ctx context.Context, o JobSetOptions, origin int64) (JobSetInfo, error) {
-	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep),
-		Origin: origin}
+func (s *JobSet) open(ctx context.Context, o JobSetOptions) (JobSetInfo, error) {
+	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep)}
 	var err error
 	request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
 	if err == nil {

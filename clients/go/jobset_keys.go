@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-const keyHashSize, digestBits = 12, 48
+const keyHashSize, memberHashSize, digestBits = 12, 8, 48
 
 // memberKeys has the keys of one list of jobs. All SDKs compute the same ones: see
 // docs/internals/sdk-formats.md.
@@ -19,6 +19,11 @@ type memberKeys struct {
 	key         func(job any) string
 	occurrences map[[keyHashSize]byte]int
 	sum         uint64
+	isImplicit  bool // The caller has asked for no keys, so no data may fail for lack of one.
+}
+
+func newMemberKeys(o JobSetOptions) *memberKeys {
+	return &memberKeys{key: o.Key, isImplicit: !o.KeyByData, occurrences: map[[keyHashSize]byte]int{}}
 }
 
 // digest identifies the keys so far, in any order.
@@ -35,9 +40,17 @@ func (k *memberKeys) add(job any, value Value) (key string, err error) {
 	return key, nil
 }
 
+// memberHash is what a job's own set stores for the item with this key.
+func memberHash(key string) string {
+	hash := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(hash[:memberHashSize])
+}
+
 func (k *memberKeys) hashed(value Value) (string, error) {
 	var decoded any
-	if err := value.Decode(&decoded); err != nil {
+	if err := value.Decode(&decoded); err != nil && k.isImplicit {
+		decoded = value.RawMsgpack()
+	} else if err != nil {
 		return "", err
 	}
 	var whole [sha256.Size]byte

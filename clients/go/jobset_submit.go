@@ -16,9 +16,8 @@ const submitShrink = 8
 // Submit opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
 // jobs that are missing. Without keys, it fails unless the list begins with the set's jobs. After the
 // seal, it fails unless it has the same jobs. It fails with ErrGone if the set was cancelled or has expired.
-// When a job runs again after WaitFor, its Submit of a set whose name contains its MessageID only
-// returns the state, unless the set is still open or the job's data has changed. So does the first
-// such Submit after a failure, if the list is shorter. Pass the handler's context for that.
+// A job's repeated Submit of a sealed set whose name contains its MessageID returns the state, and
+// fails only if the list has a new item. Pass the handler's context for that.
 func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -32,11 +31,13 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 		return JobSetInfo{}, newError(ErrInvalid, "set either Key or KeyByData, not both")
 	}
 	u := submission{set: s, options: o, requestMax: batchMax}
-	if info, exists, err := u.earlierSubmit(ctx); exists || err != nil {
-		return info, err
-	}
 	if o.Key != nil || o.KeyByData {
-		u.keys = &memberKeys{key: o.Key, occurrences: map[[keyHashSize]byte]int{}}
+		u.keys = newMemberKeys(o)
+	}
+	if u.isOwn = s.addToHandler(ctx); u.isOwn {
+		if info, isSealed, err := s.submitAgain(ctx, jobs, o); isSealed || err != nil {
+			return info, err
+		}
 	}
 	info, err := u.run(ctx, jobs)
 	if err == nil && ctx.Value(handlerSetsKey{}) == nil {
@@ -64,9 +65,7 @@ type submission struct {
 	isKeyed, isSealed           bool
 	hasStoredPrefix             bool // The list has had the set's checksum at its position.
 	isCreated, hasAdded         bool
-	origin                      int64
-	retry                       *handlerSets // Set for a job's first Submit of its set after a failure.
-	opened                      JobSetInfo
+	isOwn                       bool // The set is named after the calling job, so it stores hashes.
 }
 
 type submittedJob struct {
@@ -79,16 +78,16 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 	if err := u.open(ctx); err != nil {
 		return JobSetInfo{}, err
 	}
-	// A live query returns less once the set's jobs have run.
-	if u.retry != nil && u.retry.hasSubmitted(&u.opened) && int64(len(jobs)) < u.storedCount {
-		return u.opened, nil
+	keys := u.keys
+	if keys == nil && u.isOwn {
+		keys = newMemberKeys(u.options)
 	}
 	checksum, size := crc32.NewIEEE(), 0
 	for i, data := range jobs {
 		var job submittedJob
 		value, err := encodeValue("jobs", data)
-		if err == nil && u.keys != nil {
-			job.key, err = u.keys.add(data, value)
+		if err == nil && keys != nil {
+			job.key, err = keys.add(data, value)
 		}
 		if err != nil {
 			return JobSetInfo{}, err
@@ -115,7 +114,7 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 }
 
 func (u *submission) open(ctx context.Context) error {
-	info, err := u.set.open(ctx, u.options, u.origin)
+	info, err := u.set.open(ctx, u.options)
 	if codeOf(err) == ErrExists && u.options.SkipVerify {
 		info, err = u.set.Info(ctx) // It keeps its steps.
 	}
@@ -129,7 +128,6 @@ func (u *submission) open(ctx context.Context) error {
 	case u.incarnation == 0:
 		u.incarnation, u.isCreated = info.Incarnation, info.Created
 	}
-	u.opened = info
 	u.storedCount, u.storedChecksum, u.isSealed = info.Added, info.Checksum, info.State != "open"
 	if u.keys != nil {
 		u.isKeyed, u.digest = info.Keyed, info.Digest
@@ -183,6 +181,9 @@ func (u *submission) publish(ctx context.Context, jobs []submittedJob) error {
 		request.Messages = append(request.Messages, job.message)
 		if u.isKeyed {
 			request.JobsetKeys = append(request.JobsetKeys, job.key)
+		}
+		if u.isOwn {
+			request.JobsetHashes = append(request.JobsetHashes, memberHash(job.key))
 		}
 	}
 	response, err := fetch[api.QueuePublishResponse](ctx, u.set.client, &request)

@@ -69,6 +69,19 @@ struct rk_member_key rk_member_key_of(struct rk_slice key)
     return (struct rk_member_key){rk_hash_seeded(key, 1), rk_hash_seeded(key, 2)};
 }
 
+uint64_t rk_member_hash_parse(struct rk_slice text)
+{
+    uint64_t hash = 0;
+    if (text.size != RK_JOBSET_HASH_DIGITS) return 0;
+    for (size_t at = 0; at < text.size; at++) {
+        uint8_t digit = text.data[at];
+        bool is_letter = digit >= 'a' && digit <= 'f';
+        if (!is_letter && (digit < '0' || digit > '9')) return 0;
+        hash = hash << 4 | (uint64_t)(is_letter ? digit - 'a' + 10 : digit - '0');
+    }
+    return hash;
+}
+
 struct rk_slice rk_member_state_text(enum rk_ending ending)
 {
     return rk_ending_text(ending == RK_ENDING_NONE ? RK_ENDING_PENDING : ending);
@@ -134,7 +147,7 @@ enum rk_status rk_jobset_owners_split(struct rk_strings *out, struct rk_slice li
     uint32_t count = 0;
     for (size_t from = 0, at = 0; at < list.size && count < RK_JOBSET_OWNERS_MAX; at++) {
         if (list.data[at] != ' ') continue;
-        ids[count++] = rk_slice_of(list.data + from, at - from);
+        if (at != from) ids[count++] = rk_slice_of(list.data + from, at - from);
         from = at + 1;
     }
     *out = (struct rk_strings){ids, count};

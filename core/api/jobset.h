@@ -22,8 +22,10 @@ enum {
     /* Eviction spares this many of the newest sets, as far as they fit the size. */
     RK_JOBSET_KEPT = 16,
     RK_JOBSET_KEPT_SIZE = 16 << 10,
-    RK_JOBSET_RELEASE_MS = 100, /* a jobset.retain for this shortest time is a release */
-    RK_JOBSET_OWNERS_MAX = 64,  /* the latest jobs that a retained set lists */
+    RK_JOBSET_RELEASE_MS = 100,  /* a jobset.retain for this shortest time is a release */
+    RK_JOBSET_OWNERS_MAX = 1024, /* jobs that a retained set lists */
+    RK_JOBSET_HASH_DIGITS = 16,
+    RK_JOBSET_HASHES_PAGE = 4096, /* rows that one page of jobset.hashes covers */
     RK_JOBSET_TAG_HEAD = 12,
     RK_JOBSET_TAG_MAX = RK_JOBSET_TAG_HEAD + RK_NAME_MAX,
 };
@@ -101,6 +103,8 @@ const char *rk_jobset_event(int step);
 struct rk_slice rk_step_state_text(enum rk_step_state state);
 /* It is stored, so the function never changes. */
 struct rk_member_key rk_member_key_of(struct rk_slice key);
+/* An item of `jobset_hashes` as a number. 0: it is invalid. */
+uint64_t rk_member_hash_parse(struct rk_slice text);
 /* The `state` of a row in jobset.results. */
 struct rk_slice rk_member_state_text(enum rk_ending ending);
 
@@ -116,8 +120,9 @@ enum { RK_RETAINER_ANY, RK_RETAINERS_SEVERAL };
 uint32_t rk_jobset_retainer(struct rk_slice owner);
 /* Whether the owner of a jobset.retain has the form of a job's ID. */
 bool rk_jobset_owner_is_job(struct rk_slice owner);
-/* Splits a set's list of owners, in which a space follows each ID. The result borrows from
- * the list and the arena. RK_ENOMEM. */
+/* Splits a set's list of owners, in which a space follows each ID. A space at the start
+ * stands for jobs that did not fit. The result borrows from the list and the arena.
+ * RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_jobset_owners_split(struct rk_strings *out,
                                                     struct rk_slice list,
                                                     struct rk_arena *arena);

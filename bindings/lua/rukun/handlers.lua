@@ -202,8 +202,11 @@ function handlers.new(handle, options, on_error)
         error("limit: expected client:limiter(...), got " .. type(limiter), 3)
     end
     return function(job)
-        if timeout then return call_with_timeout(handle, job, timeout) end
-        return failures.call(handle, job)
+        local outer = shared.mark_handler(job.message_id)
+        return versions.finally(function() shared.mark_handler(outer) end, function()
+            if timeout then return call_with_timeout(handle, job, timeout) end
+            return failures.call(handle, job)
+        end)
     end, limiter and setmetatable({ limiter = limiter, on_error = on_error }, Admission)
 end
 

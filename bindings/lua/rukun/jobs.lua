@@ -297,6 +297,18 @@ end
 
 local jobs = { outages = outages, list = list, wait_for_end = wait_for_end }
 
+local handler_jobs = setmetatable({}, { __mode = "k" }) -- message IDs by coroutine
+
+--- The message ID of the job whose handler this coroutine is running, or nil.
+function jobs.handler_job() return handler_jobs[coroutine.running() or jobs] end
+
+--- Sets that ID, and returns the previous one.
+function jobs.mark_handler(message_id)
+    local before = jobs.handler_job()
+    handler_jobs[coroutine.running() or jobs] = message_id
+    return before
+end
+
 --- Adds the methods to a queue class, whose objects have `client` and `topic`. now() returns the
 --- seconds of a monotonic clock.
 function jobs.extend_queue(class, now)

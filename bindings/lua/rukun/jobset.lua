@@ -39,7 +39,8 @@ local submit_known = values.set("on_complete", "on_success", "on_abort", "ttl", 
                                 "headers", "tenant")
 
 --- Opens the set, adds a job for each item of the list and seals it. Returns the set's state; or
---- nil, message, code. Until the seal, a repeat adds the jobs that are missing.
+--- nil, message, code. Until the seal, a repeat adds the jobs that are missing. A handler's repeat
+--- for a sealed set whose name contains its job's message_id fails only if the list has a new item.
 --- options: those of open; key (a function that returns an item's string or integer key) or
 --- key_by_data; verify (false: a repeat compares neither the jobs nor the next steps); raw (true,
 --- or a function of an item); and for each job group, delay, priority, headers and tenant.

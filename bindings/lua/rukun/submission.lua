@@ -1,6 +1,7 @@
 -- Adds a list of jobs to a set, so that a repeat adds none twice.
 --
 -- The state of the set decides what happens to the list:
+-- - The calling job's own sealed set gets none. It must have the hash of each item.
 -- - A keyed set gets every job with its key, and skips those that it has.
 -- - A set that was sealed with a digest gets none. The list is compared with the digest.
 -- - Any other set gets the jobs after its position, if the checksums agree up to there.
@@ -8,10 +9,12 @@
 
 local core = require "rukun.calls"
 local json = require "rukun.json"
+local shared = require "rukun.jobs"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
 local REQUEST_JOBS, REQUEST_BYTES = 1000, 512 * 1024
+local HASH_DIGITS = 16
 local SHRINK = 8 -- divides a request that does not fit; large because `busy` takes a deadline
 
 local escapes = { ['"'] = '\\"', ["\\"] = "\\\\", ["\b"] = "\\b", ["\f"] = "\\f",
@@ -67,6 +70,7 @@ Submission.__index = Submission
 -- Encodes all jobs, so that an invalid one raises its error before the set exists.
 function Submission:prepare(list, each, options)
     local key_of, sum = key_function(options), 0
+    local own_key_of = self.is_own and key_function({ key_by_data = true })
     local each_size = #assert(json.encode(each))
     for i, item in ipairs(list) do
         local is_raw = options.raw
@@ -75,8 +79,10 @@ function Submission:prepare(list, each, options)
         for name, value in pairs(each) do fields[name] = value end
         local key = key_of and key_of(item, text, is_raw) or ""
         if key_of then sum = (sum + leading(core.sha256(key), 12)) % 0x1000000000000 end
+        local hash = self.is_own and
+            core.sha256(key_of and key or own_key_of(item, text, is_raw)):sub(1, HASH_DIGITS)
         self.jobs[i] = { fields = values.put_payload(fields, item, is_raw), key = key,
-                         size = #text + #key + each_size }
+                         hash = hash, size = #text + #key + each_size }
         self.checksums[i] =
             leading(core.sha256(string.format("%d:", self.checksums[i - 1]) .. text), 8)
     end
@@ -86,6 +92,40 @@ end
 function Submission:fail(code, text)
     return nil, string.format("job set %q %s", self.set.name, text), code,
         { outcome = "not_done", retryable = false }
+end
+
+-- The set's hashes, or false unless it has one for each of its creator's jobs.
+function Submission:read_hashes(added)
+    local known, after = {}, nil
+    repeat
+        local page, message, code, details = self.set:call("hashes", { after = after })
+        if not page then return nil, message, code, details end
+        for _, hash in ipairs(page.hashes) do known[hash] = true end
+        added, after = added - #page.hashes, page.after
+    until not after
+    return added <= 0 and known
+end
+
+-- The state of the calling job's own set if it is already sealed, or else false. The list may have
+-- become shorter since, but a new item would never run.
+function Submission:check_repeat()
+    local info, message, code, details = self.set:info()
+    if info and (info.state == "open" or info.state == "expired") then return false end
+    local known
+    if info and self.verify and info.state ~= "cancelled" then
+        known, message, code, details = self:read_hashes(info.added)
+    end
+    if code == "not_found" or code == "forbidden" then return false end
+    if code then return nil, message, code, details end
+    for i, job in ipairs(known and self.jobs or {}) do
+        if not known[job.hash] then
+            return self:fail("version_mismatch", "was sealed by this job without the item at " ..
+                "index " .. i .. "; submit new items under another name, or pass `key` together " ..
+                "with verify = false to ignore them")
+        end
+    end
+    info.created = false
+    return info
 end
 
 function Submission:open()
@@ -113,16 +153,18 @@ end
 
 -- Sends the jobs after position `after`. Returns their number, and the results of the call.
 function Submission:publish(after)
-    local stored, messages, keys, size = self.stored, {}, {}, 0
+    local stored, messages, keys, hashes, size = self.stored, {}, {}, {}, 0
     for i = after + 1, math.min(after + self.request_max, #self.jobs) do
         local job = self.jobs[i]
         messages[i - after], keys[i - after], size = job.fields, job.key, size + job.size
+        hashes[i - after] = job.hash
         if size >= REQUEST_BYTES then break end
     end
     local checksum = self.checksums[after + #messages]
     local response, message, code, details = self.set.client:call("queue.publish", {
         topic = self.set.topic, jobset = self.set.name, messages = messages,
         jobset_offset = stored.added, jobset_checksum = checksum,
+        jobset_hashes = self.is_own and hashes or nil,
         jobset_incarnation = stored.incarnation, jobset_keys = stored.keyed and keys or nil })
     if response then
         stored.added = stored.keyed and response.added or stored.added + #messages
@@ -196,8 +238,15 @@ return function(set, list, opening, each, options)
         checksums = { [0] = 0 }, -- [n] covers the first n jobs
         sent = 0, request_max = REQUEST_JOBS, is_created = false,
     }, Submission)
+    local job = shared.handler_job()
+    self.is_own = job ~= nil and set.name:find(job, 1, true) ~= nil
     self:prepare(list, each, options)
     local result, message, code, details
+    if self.is_own then
+        result, message, code, details = self:check_repeat()
+        if result then return result end
+        if result == nil then return nil, message, code, details end
+    end
     for _, step in ipairs({ self.open, self.add_missing, self.seal }) do
         result, message, code, details = step(self)
         if not result then

@@ -77,6 +77,7 @@ var Operations = map[string]Operation{
 	"cluster.replace":     {Effect: EffectWrite, Route: RouteZero},
 	"cluster.transfer":    {Effect: EffectLeader, Route: RouteZero},
 	"jobset.cancel":       {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
+	"jobset.hashes":       {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"jobset.info":         {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}, Waits: true},
 	"jobset.list":         {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"jobset.open":         {Effect: EffectStores, Route: RouteTopic, RouteFields: []string{"topic"}},

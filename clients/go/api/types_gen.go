@@ -909,6 +909,35 @@ type JobsetCancelResponse struct {
 	Position string `msgpack:"position,omitempty"`
 }
 
+// JobsetHashesRequest is the request of `jobset.hashes`.
+//
+// Lists the `jobset_hashes` of a set's jobs, in the order in which they joined. A repeated `submit`
+// uses them to find new items. Jobs without a hash are omitted, so a page can be empty although it
+// has `after`. A set has no hashes once it is `shrunk`, or after a migration.
+//
+// Permission: `jobset.hashes`. Built-in roles: `admin`, `app`, `observer`.
+type JobsetHashesRequest struct {
+	// Topic of the set.
+	Topic string `msgpack:"topic"`
+	// Name of the set.
+	Name string `msgpack:"name"`
+	// The `after` of the previous page.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "jobset.hashes".
+func (JobsetHashesRequest) Method() string { return "jobset.hashes" }
+
+// JobsetHashesResponse is the response of `jobset.hashes`.
+type JobsetHashesResponse struct {
+	// The hashes of up to 4,096 jobs.
+	Hashes []string `msgpack:"hashes"`
+	// Cursor for the next page. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
 // JobsetInfoRequest is the request of `jobset.info`.
 //
 // Returns the state and the counts of a set, or fails with `not_found`.
@@ -2919,6 +2948,9 @@ type QueuePublishRequest struct {
 	// One key for each message. A message is a duplicate if the set has a job with its key. The set
 	// must be `keyed`, and its `added` may exceed `jobset_offset`. Requires `jobset`.
 	JobsetKeys []string `msgpack:"jobset_keys,omitempty"`
+	// One hash for each message, as 16 lowercase hexadecimal digits that are not all 0. The set stores
+	// it with the job, and `jobset.hashes` returns it. Requires `jobset`.
+	JobsetHashes []string `msgpack:"jobset_hashes,omitempty"`
 	// For a worker that continues an accepted job. The messages may use up to twice the limits of a
 	// quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis.
 	UseReserve bool `msgpack:"use_reserve,omitempty"`

@@ -3,6 +3,7 @@
 
 #include "api/contracts/outbox.h"
 #include "api/encoding/json.h"
+#include "api/jobset.h"
 #include "base/hash.h"
 
 #include <inttypes.h>
@@ -429,6 +430,22 @@ static enum rk_status check_results(const struct rk_place *place,
     return RK_OK;
 }
 
+static enum rk_status check_hashes(const struct rk_place *place,
+                                   const struct rk_request *request)
+{
+    const struct rk_strings *hashes = &request->jobset_hashes;
+    if (hashes->count != request->message_count)
+        return rk_fault(place, RK_EINVAL, "jobset_hashes",
+                        "%u hashes given for %u messages; pass one for each", hashes->count,
+                        request->message_count);
+    for (uint32_t i = 0; i < hashes->count; i++)
+        if (rk_member_hash_parse(hashes->items[i]) == 0)
+            return rk_fault(place, RK_EINVAL, "jobset_hashes",
+                            "item %u must be %d lowercase hexadecimal digits, not all 0", i,
+                            RK_JOBSET_HASH_DIGITS);
+    return RK_OK;
+}
+
 static enum rk_status check_jobs(const struct rk_place *place,
                                  const struct rk_request *request)
 {
@@ -437,6 +454,7 @@ static enum rk_status check_jobs(const struct rk_place *place,
         return rk_fault(place, RK_EINVAL, "jobset_keys",
                         "%u keys given for %u messages; pass one for each", key_count,
                         request->message_count);
+    if (request->jobset_hashes.count != 0) return check_hashes(place, request);
     if (rk_request_repairs(request) && request->ids.count != 1)
         return rk_fault(place, RK_EINVAL, "data", "needs exactly one ID in ids");
     return request->results.count != 0 ? check_results(place, request) : RK_OK;

@@ -19,6 +19,7 @@ enum {
     RK_SET_BYTES = 448,
     RK_SET_PAGE_BYTES = 192,
     RK_ROW_BYTES = 24,
+    RK_ROW_HASH_BYTES = 8,
     RK_SET_VALUE_BYTES = 176,
     RK_SET_KEY_BYTES = 40, /* with its part of the index */
 };
@@ -53,6 +54,7 @@ struct rk_set_row {
 struct rk_set_page {
     struct rk_set_part part; /* first */
     struct rk_set_row *rows; /* owned; the capacity is a power of two */
+    uint64_t *hashes;        /* owned, or NULL; one for each row, and 0 for none */
     uint32_t position;       /* in its set */
     uint16_t count;
     uint16_t counts[RK_ENDINGS]; /* derived */
@@ -102,7 +104,7 @@ struct rk_jobset {
     uint32_t total, counts[RK_ENDINGS];
     struct rk_set_keys *keys;   /* owned, or NULL */
     struct rk_set_page **pages; /* owned; the capacity is a power of two */
-    uint64_t value_bytes;       /* logical */
+    uint64_t value_bytes;       /* logical, of values and hashes */
     struct rk_slice name;       /* in the key, after the topic and a separator */
     uint8_t key[];
 };
@@ -230,10 +232,10 @@ void *rk_set_grown(void *items, uint32_t count, size_t item_size);
 /* Enters a zeroed object that starts with a struct rk_set_part. NULL without memory. */
 void *rk_set_part_enter(struct rk_machine *machine, struct rk_jobset *set, uint8_t kind,
                         size_t size, uint64_t id);
-/* Appends a pending row. */
+/* Appends a pending row. `hash` is from `jobset_hashes`, or 0. */
 RK_MUST_CHECK enum rk_status rk_row_append(struct rk_machine *machine,
                                            struct rk_jobset *set, uint64_t number,
-                                           int32_t index);
+                                           int32_t index, uint64_t hash);
 /* Touches the page, and replaces the ending and the value of a row. */
 RK_MUST_CHECK enum rk_status rk_row_set(struct rk_machine *machine, struct rk_member_ref at,
                                         enum rk_ending ending, struct rk_value value);

@@ -88,7 +88,10 @@ static enum rk_status join(struct rk_machine *machine, struct rk_apply *apply,
         machine, apply, rk_jobset_topic(machine, set), &request->messages[at],
         rk_jobset_tag_print(bytes, tag), number, &is_new);
     if (status != RK_OK || !is_new) return status;
-    status = rk_row_append(machine, set, *number, index);
+    const struct rk_strings *hashes = &request->jobset_hashes;
+    status =
+        rk_row_append(machine, set, *number, index,
+                      hashes->count != 0 ? rk_member_hash_parse(hashes->items[at]) : 0);
     return status == RK_OK && is_keyed ? rk_set_key_add(machine, set, key) : status;
 }
 

@@ -4,10 +4,12 @@
  * submit it once more. The set therefore lists the owners of jobset.retain that are job
  * IDs, until they release it. server/broker/set_owners.c releases it for jobs that have
  * ended. A set that an earlier version has retained has no list, so its name stays. So it
- * does after a restore, which gives the jobs new IDs. */
+ * does after a restore, which gives the jobs new IDs, and once the list has overflowed. */
 #include "state/jobsets/jobsets.h"
 
 #include "base/containers/blob.h"
+
+enum { LATEST_MAX = 64 }; /* before machine version 24, a list had only the latest jobs */
 
 void rk_set_owners_forget(struct rk_machine *machine, struct rk_jobset *set)
 {
@@ -68,7 +70,12 @@ enum rk_status rk_set_owners_note(struct rk_machine *machine, const struct rk_ap
         count += !rk_slice_is_equal(ids.items[i], owner);
     struct rk_buf *list = &machine->scratch;
     rk_buf_reset(list);
-    for (uint32_t i = count > RK_JOBSET_OWNERS_MAX; i < ids.count + joins; i++) {
+    bool keeps_all = machine->version >= RK_SAFE_DEFAULTS_VERSION;
+    bool overflows = count > RK_JOBSET_OWNERS_MAX;
+    joins &= !overflows;
+    if (overflows || (is_retained && set->owners.size != 0 && set->owners.data[0] == ' '))
+        rk_buf_u8(list, ' ');
+    for (uint32_t i = !keeps_all && count > LATEST_MAX; i < ids.count + joins; i++) {
         if (i < ids.count && rk_slice_is_equal(ids.items[i], owner)) continue;
         rk_buf_append_slice(list, i < ids.count ? ids.items[i] : owner);
         rk_buf_u8(list, ' ');

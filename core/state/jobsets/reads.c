@@ -1,4 +1,4 @@
-/* jobset.info, jobset.list and jobset.results. */
+/* jobset.info, jobset.list, jobset.results and jobset.hashes. */
 #include "state/jobsets/jobsets.h"
 
 #include "api/contracts/outbox.h"
@@ -143,6 +143,15 @@ static bool cursor_parse(uint32_t *out, struct rk_slice text)
     return true;
 }
 
+static enum rk_status cursor_print(struct rk_slice *out, uint32_t ordinal,
+                                   struct rk_arena *arena)
+{
+    char digits[CURSOR_DIGITS_MAX + 2];
+    (void)snprintf(digits, sizeof(digits), "%" PRIu32, ordinal);
+    *out = rk_arena_copy(arena, rk_slice_of_string(digits));
+    return out->size != 0 ? RK_OK : RK_ENOMEM;
+}
+
 static enum rk_status results(struct rk_machine *machine, const struct rk_request *request,
                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
@@ -167,12 +176,8 @@ static enum rk_status results(struct rk_machine *machine, const struct rk_reques
         const struct rk_value value = rk_row_value(row);
         size += value.bytes.size;
         if (reply->member_count == rk_list_limit(request) ||
-            (reply->member_count != 0 && size > RK_JOBSET_RESULTS_SIZE)) {
-            char digits[CURSOR_DIGITS_MAX + 2];
-            (void)snprintf(digits, sizeof(digits), "%" PRIu32, at.ordinal);
-            reply->after = rk_arena_copy(arena, rk_slice_of_string(digits));
-            return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
-        }
+            (reply->member_count != 0 && size > RK_JOBSET_RESULTS_SIZE))
+            return cursor_print(&reply->after, at.ordinal, arena);
         struct rk_member_line *line = &reply->members[reply->member_count++];
         line->id = rk_message_id_text(machine, topic, row->number, 0, arena);
         line->index = row->index;
@@ -184,10 +189,39 @@ static enum rk_status results(struct rk_machine *machine, const struct rk_reques
     return RK_OK;
 }
 
+static enum rk_status hashes(struct rk_machine *machine, const struct rk_request *request,
+                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    struct rk_member_ref at = {.set =
+                                   rk_jobset_find(machine, request->topic, request->name)};
+    if (at.set == NULL) return rk_refuse(reply, RK_ERROR_IN(JOBSET_UNKNOWN, "name"));
+    if (!cursor_parse(&at.ordinal, request->after))
+        return rk_refuse(reply, RK_ERROR(BAD_CURSOR));
+    if (at.set->is_shrunk || at.ordinal >= at.set->total) return RK_OK;
+    uint32_t count = at.set->total - at.ordinal;
+    if (count > RK_JOBSET_HASHES_PAGE) count = RK_JOBSET_HASHES_PAGE;
+    struct rk_slice *items = rk_arena_alloc(arena, count * sizeof(*items));
+    char *text = rk_arena_alloc(arena, (size_t)count * RK_JOBSET_HASH_DIGITS + 1);
+    if (items == NULL || text == NULL) return RK_ENOMEM;
+    reply->ids.items = items;
+    for (uint32_t end = at.ordinal + count; at.ordinal < end; at.ordinal++) {
+        const uint64_t *stored = rk_page_at(at)->hashes;
+        uint64_t hash = stored != NULL ? stored[at.ordinal % RK_SET_PAGE_ROWS] : 0;
+        if (hash == 0) continue;
+        (void)snprintf(text, RK_JOBSET_HASH_DIGITS + 1, "%016" PRIx64, hash);
+        items[reply->ids.count++] = rk_slice_of(text, RK_JOBSET_HASH_DIGITS);
+        text += RK_JOBSET_HASH_DIGITS;
+    }
+    return at.ordinal < at.set->total ? cursor_print(&reply->after, at.ordinal, arena)
+                                      : RK_OK;
+}
+
 const struct rk_op_handler rk_jobset_read_handlers[] = {
     {RK_OP_JOBSET_INFO, NULL, info},
     {RK_OP_JOBSET_LIST, NULL, list},
     {RK_OP_JOBSET_RESULTS, NULL, results},
+    {RK_OP_JOBSET_HASHES, NULL, hashes},
     {RK_OP_SET_OWNERS, NULL, rk_set_owners_read},
     {RK_OP_NONE, NULL, NULL},
 };

@@ -82,14 +82,41 @@ static enum rk_status page_add(struct rk_machine *machine, struct rk_jobset *set
     return RK_OK;
 }
 
+/* Stores the hash of the row that is being added. A page has an array from its first hash
+ * on, with the capacity of its rows. */
+static enum rk_status hash_add(struct rk_machine *machine, struct rk_set_page *page,
+                               uint64_t hash)
+{
+    if (hash == 0 && page->hashes == NULL) return RK_OK;
+    size_t capacity = 1;
+    while (capacity <= page->count)
+        capacity *= 2;
+    uint64_t *hashes = page->hashes != NULL
+                           ? rk_set_grown(page->hashes, page->count, sizeof(*hashes))
+                           : rk_calloc(capacity, sizeof(*hashes));
+    if (hashes == NULL) return RK_ENOMEM;
+    page->hashes = hashes;
+    hashes[page->count] = hash;
+    uint32_t cost = hash != 0 ? RK_ROW_HASH_BYTES : 0;
+    page_charge(machine, page, cost);
+    page->part.set->value_bytes += cost;
+    return RK_OK;
+}
+
+static uint64_t hash_at(const struct rk_set_page *page, size_t position)
+{
+    return page->hashes != NULL ? page->hashes[position] : 0;
+}
+
 /* Adds a row without a value to the last page, which is touched. */
 static enum rk_status row_add(struct rk_machine *machine, struct rk_jobset *set,
-                              struct rk_set_row row)
+                              struct rk_set_row row, uint64_t hash)
 {
     struct rk_set_page *page = set->pages[set->total / RK_SET_PAGE_ROWS];
     struct rk_set_row *rows = rk_set_grown(page->rows, page->count, sizeof(*rows));
     if (rows == NULL) return RK_ENOMEM;
     page->rows = rows;
+    if (hash_add(machine, page, hash) != RK_OK) return RK_ENOMEM;
     rows[page->count++] = row;
     page->counts[row.ending]++;
     set->counts[row.ending]++;
@@ -105,7 +132,7 @@ static void rows_touch(struct rk_machine *machine, struct rk_jobset *set)
 }
 
 enum rk_status rk_row_append(struct rk_machine *machine, struct rk_jobset *set,
-                             uint64_t number, int32_t index)
+                             uint64_t number, int32_t index, uint64_t hash)
 {
     RK_ASSERT(set->total < RK_JOBSET_JOBS_MAX);
     rows_touch(machine, set);
@@ -115,7 +142,8 @@ enum rk_status rk_row_append(struct rk_machine *machine, struct rk_jobset *set,
             : rk_object_touch(machine,
                               &set->pages[set->total / RK_SET_PAGE_ROWS]->part.object);
     if (status != RK_OK) return status;
-    return row_add(machine, set, (struct rk_set_row){.number = number, .index = index});
+    return row_add(machine, set, (struct rk_set_row){.number = number, .index = index},
+                   hash);
 }
 
 /* `id` is that of a restored large value, or 0. */
@@ -212,6 +240,7 @@ static void page_free(struct rk_object *object)
     for (uint32_t i = 0; i < page->count; i++)
         if (is_small(&page->rows[i])) rk_free(page->rows[i].small);
     rk_free(page->rows);
+    rk_free(page->hashes);
     rk_free(page);
 }
 
@@ -223,6 +252,7 @@ enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set)
     enum rk_status status = rk_object_touch(machine, &page->part.object);
     for (uint32_t i = 0; status == RK_OK && i < page->count; i++) {
         set->counts[page->rows[i].ending]--;
+        if (hash_at(page, i) != 0) set->value_bytes -= RK_ROW_HASH_BYTES;
         status = value_clear(machine, page, &page->rows[i]);
     }
     if (status != RK_OK) return status;
@@ -234,6 +264,8 @@ enum rk_status rk_rows_pop(struct rk_machine *machine, struct rk_jobset *set)
 
 /* --- records */
 
+enum { FLAG_HASH = 1 << 6 }; /* of a row, since machine version 24 */
+
 static void page_encode(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
 {
@@ -242,10 +274,13 @@ static void page_encode(const struct rk_machine *machine, const struct rk_object
     uint64_t number = 0;
     rk_buf_varint(out, page->part.set->object.id);
     for (const struct rk_set_row *row = page->rows; row < page->rows + page->count; row++) {
+        uint64_t hash = hash_at(page, (size_t)(row - page->rows));
         rk_buf_zigzag(out, (int64_t)(row->number - number));
         rk_buf_zigzag(out, row->index);
-        rk_buf_u8(out, (uint8_t)(row->ending | row->encoding << 2 |
-                                 row->has_timed_out << 4 | row->is_taken << 5));
+        rk_buf_u8(out,
+                  (uint8_t)(row->ending | row->encoding << 2 | row->has_timed_out << 4 |
+                            row->is_taken << 5 | (hash != 0 ? FLAG_HASH : 0)));
+        if (hash != 0) rk_buf_u64(out, hash);
         rk_buf_blob(out, rk_slice_of(is_small(row) ? row->small : row->bytes,
                                      is_large(row) ? 0 : row->size));
         number = row->number;
@@ -269,16 +304,17 @@ static enum rk_status page_restore(struct rk_machine *machine, struct rk_reader 
     do {
         row.number += (uint64_t)rk_read_zigzag(body);
         row.index = rk_record_i32(body);
-        uint8_t flags = rk_record_flags(body, 63);
+        uint8_t flags = rk_record_flags(body, 127);
+        uint64_t hash = (flags & FLAG_HASH) != 0 ? rk_read_u64(body) : 0;
         struct rk_slice bytes = rk_read_blob(body);
         row.ending = flags & 3;
         row.encoding = flags >> 2 & 3;
         row.has_timed_out = flags >> 4 & 1;
         row.is_taken = flags >> 5 & 1;
         if (body->is_failed || bytes.size > RK_ROW_SMALL_MAX ||
-            set->total == RK_JOBSET_JOBS_MAX)
+            ((flags & FLAG_HASH) != 0 && hash == 0) || set->total == RK_JOBSET_JOBS_MAX)
             return RK_EPROTO;
-        status = row_add(machine, set, row);
+        status = row_add(machine, set, row, hash);
         if (status == RK_OK)
             status =
                 value_store(machine, (struct rk_member_ref){set, set->total - 1}, bytes, 0);
@@ -323,6 +359,7 @@ static void page_relocate(struct rk_relocation *move, struct rk_object *object)
     for (struct rk_set_row *row = page->rows; row < page->rows + page->count; row++)
         if (is_small(row)) row->small = rk_relocate_bytes(move, row->small);
     page->rows = rk_relocate_bytes(move, page->rows);
+    page->hashes = rk_relocate_bytes(move, page->hashes);
     page = rk_relocate_object(move, object);
     if (page != NULL) page->part.set->pages[page->position] = page;
 }

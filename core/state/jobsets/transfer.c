@@ -41,7 +41,7 @@ enum rk_status rk_jobset_fill_row(struct rk_machine *machine,
         return RK_ERANGE;
     /* No message gets this number. */
     enum rk_status status =
-        rk_row_append(machine, set, ++machine->object_id, content->row.index);
+        rk_row_append(machine, set, ++machine->object_id, content->row.index, 0);
     if (status != RK_OK) return status;
     return rk_row_set(machine, (struct rk_member_ref){set, set->total - 1},
                       ending != RK_ENDING_NONE ? ending : RK_ENDING_REMOVED,

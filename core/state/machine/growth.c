@@ -160,6 +160,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             add_message(growth, in);
     }
     if (request->jobset.size != 0) add_members(growth, request->jobset, count);
+    growth->bytes += (uint64_t)request->jobset_hashes.count * RK_ROW_HASH_BYTES;
     if (request->jobset_keys.count != 0)
         growth->bytes += (uint64_t)count * RK_SET_KEY_BYTES +
                          ((uint64_t)count / RK_SET_PAGE_ROWS + 1) * RK_SET_PAGE_BYTES;

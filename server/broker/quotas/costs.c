@@ -15,6 +15,7 @@ enum {
     NEXT_STEP_BYTES = 1408,
     MEMBER_BYTES = 48,
     MEMBER_KEY_BYTES = 40,
+    MEMBER_HASH_BYTES = 8,
     COUNTER_BYTES = 24,
 };
 
@@ -56,7 +57,8 @@ static void charge_messages(struct write *write, const struct rk_request *reques
 {
     struct rk_amount sum =
         stored(count * member_bytes(request->jobset) +
-                   (uint64_t)request->jobset_keys.count * MEMBER_KEY_BYTES,
+                   (uint64_t)request->jobset_keys.count * MEMBER_KEY_BYTES +
+                   (uint64_t)request->jobset_hashes.count * MEMBER_HASH_BYTES,
                0);
     for (uint32_t i = 0; i < count; i++)
         if (write->op != RK_OP_DELIVER ||

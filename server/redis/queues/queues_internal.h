@@ -327,6 +327,7 @@ void rk_jobset_open_start(struct rk_ask *call);
 void rk_jobset_start(struct rk_ask *call); /* seal, cancel, info */
 void rk_jobset_results_start(struct rk_ask *call);
 void rk_jobset_list_start(struct rk_ask *call);
+void rk_jobset_hashes_start(struct rk_ask *call);
 void rk_jobset_owners_start(struct rk_ask *call);
 void rk_jobset_reclaim_start(struct rk_ask *call);
 /* Sets an argument to the encoding and the bytes of a value, unless there is none. */

@@ -89,9 +89,9 @@ NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.de
 NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}
 READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "queue.watch", "cache.top"}
 NAMED |= {f"jobset.{verb}": lambda name: {"topic": name, "name": "set"}
-          for verb in ("open", "seal", "retain", "cancel", "info", "results")}
+          for verb in ("open", "seal", "retain", "cancel", "info", "results", "hashes")}
 NAMED["jobset.list"] = lambda name: {"prefix": name}
-READS |= {"jobset.info", "jobset.results", "jobset.list", "queue.finished"}
+READS |= {"jobset.info", "jobset.results", "jobset.hashes", "jobset.list", "queue.finished"}
 
 ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN,
          "observer": EVERYBODY | READS,

@@ -354,6 +354,10 @@ def use_job_sets(api):
         api.do("queue.finished", topic=topic, limit=limit)
     api.do("jobset.retain", topic=topic, name="a")
     api.do("jobset.cancel", topic=topic, name="a")
+    for _ in range(5):  # more than a page
+        api.do("queue.publish", topic=topic, jobset="b", messages=[{"data": 1}] * 1000,
+               jobset_hashes=["0123456789abcdef"] * 1000)
+    api.do("jobset.hashes", topic=topic, name="b")
 
 
 def consume_without_json_form(api):

@@ -87,6 +87,8 @@ class Scenario:
         self.note("queue.job", id="$retried")
         self.note("queue.subscriptions", topic="$t/third")
         self.note("queue.info", topic="$t")
+        if "jobset" in self.request[1]:
+            self.note("jobset.hashes", topic="$t", name=self.request[1]["jobset"])
         self.note("queue.peek", topic="$t", dead=True)
         for topic in "$t", "$t/other":
             self.note("queue.peek", topic=topic, report_failures=True)

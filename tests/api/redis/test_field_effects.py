@@ -39,7 +39,8 @@ FORMS = {
     "queue.redrive": [{"topic": "$t"}, {"topic": "$t", "ids": ["$delayed"]}],
     "queue.subscribe": [{"topic": "$t/third", "to": "$t/other"}],
     "jobset.open": [{"topic": "$t", "name": "new"}],
-    **{f"jobset.{verb}": [JOB_SET] for verb in ("seal", "cancel", "retain", "info", "results")},
+    **{f"jobset.{verb}": [JOB_SET]
+       for verb in ("seal", "cancel", "retain", "info", "results", "hashes")},
     "schedule.set": [{"name": "$t/new", "topic": "$t", "cron": IN_SIX_MONTHS},
                      {"name": "$t/new", "topic": "$t", "every_ms": HOUR}],
     "limit.take": [{"name": "$t", "rate": 1, "per_ms": 9 * HOUR}],
@@ -63,6 +64,7 @@ VALUES = {
     "deliver_at": "$now+5h", "timezone": "Asia/Tokyo", "priority": 5, "publish": [NEXT_STEP],
     "on_complete": NEXT_STEP, "on_success": NEXT_STEP, "on_abort": NEXT_STEP,
     "json_values": ["1"], "jobset_keys": ["k"], "jobset_offset": 7, "added": 7,
+    "jobset_hashes": ["0123456789abcdef"],
     "incarnation": HIGH, "jobset_incarnation": HIGH, "cost": 0, "burst": 2, "initial": 7,
     "bytes_max": 1 << 30, "wait_ms": 1, "fill_ms": 60_000, "takeover_ms": 1, "hash": "ab" * 32,
     "limits": "calls=5", "deadline_ms": 60_000, "position": "", "forward": False,
@@ -70,8 +72,8 @@ VALUES = {
     "queue.configure retry_max_ms": 5 * HOUR, "queue.peek state": "delayed",
 }
 #: All requests of these verbs share one scenario.
-READS = {"check", "find", "finished", "history", "info", "job", "list", "outbox", "peek", "results",
-         "stats", "subscriptions", "table", "tenants", "top", "watch"}
+READS = {"check", "find", "finished", "hashes", "history", "info", "job", "list", "outbox", "peek",
+         "results", "stats", "subscriptions", "table", "tenants", "top", "watch"}
 #: Operations, fields, a condition on the other fields of the request, and why those fields can
 #: have no visible effect. In a condition, `a b` means that one of them is there, and `!a` that it
 #: is not.

@@ -67,10 +67,19 @@ def test_a_release_frees_the_name_at_once(rpc: Rpc) -> None:
     assert jobs.call("open")["created"]
 
 
-def test_a_set_lists_a_limited_number_of_jobs(rpc: Rpc) -> None:
-    parents = start_parents(rpc, 65)
-    jobs = past_its_keep(rpc, [job["message_id"] for job in parents])
-    rpc.call("queue.ack", ids=[job["id"] for job in parents[2:]])
+def test_the_earliest_of_many_jobs_keeps_the_name(rpc: Rpc) -> None:
+    first, *others = start_parents(rpc, 100)
+    jobs = past_its_keep(rpc, [job["message_id"] for job in (first, *others)])
+    rpc.call("queue.ack", ids=[job["id"] for job in others])
     assert not jobs.call("open")["created"]
-    rpc.call("queue.ack", id=parents[1]["id"])
+    rpc.call("queue.ack", id=first["id"])
     assert jobs.call("open")["created"]
+
+
+@pytest.mark.full
+def test_a_job_that_does_not_fit_the_list_keeps_the_name(rpc: Rpc) -> None:
+    *listed, last = [job["message_id"] for job in start_parents(rpc, 1000) + start_parents(rpc, 25)]
+    jobs = past_its_keep(rpc, [*listed, last])
+    for owner in listed:
+        jobs.call("retain", owner=owner, ttl_ms=100)
+    assert not jobs.call("open")["created"]

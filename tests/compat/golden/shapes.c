@@ -175,6 +175,9 @@ static const struct workload_shape data_shapes[] = {
                         "\"on_abort\":{\"topic\":\"u\",\"data\":3}}"},
     {RK_OP_QUEUE_PUBLISH,
      "{\"topic\":\"$t\",\"jobset\":\"keyed\",\"data\":1,\"jobset_keys\":[\"k$n\"]}"},
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"keyed\",\"data\":1,"
+                          "\"jobset_keys\":[\"h$n\"],"
+                          "\"jobset_hashes\":[\"0123456789abcdef\"]}"},
     {RK_OP_QUEUE_ACK, "{\"ids\":[\"$d\",\"$d\"],\"json_values\":[\"1\",\"[$N]\"]}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"ids\":[\"$d\"],\"data\":$N}"},
     {RK_OP_JOBSET_SEAL, "{\"topic\":\"$t\",\"name\":\"s$n\",\"digest\":1$N}"},

@@ -137,6 +137,8 @@ static void aim_publish_at_set(struct generator *generator, struct rk_request *r
     RK_UNSET(request, JOBSET);
     RK_UNSET(request, JOBSET_CHECKSUM);
     RK_UNSET(request, JOBSET_INCARNATION);
+    RK_UNSET(request, JOBSET_HASHES);
+    request->jobset_hashes = (struct rk_strings){0};
     if (!joins) {
         RK_UNSET(request, JOBSET_OFFSET);
         return;
@@ -145,6 +147,14 @@ static void aim_publish_at_set(struct generator *generator, struct rk_request *r
     request->topic = rk_arena_copy(&generator->arena, rk_jobset_topic_name(set));
     request->jobset = rk_arena_copy(&generator->arena, set->name);
     if (RK_HAS(request, JOBSET_OFFSET)) request->added = set->added;
+    if (chance(generator->random, 50)) return;
+    uint32_t count = request->message_count;
+    struct rk_slice *hashes =
+        must(rk_arena_calloc(&generator->arena, count + 1, sizeof(*hashes)));
+    for (uint32_t i = 0; i < count; i++)
+        hashes[i] = RK_SLICE_LITERAL("0123456789abcdef");
+    request->jobset_hashes = (struct rk_strings){hashes, count};
+    RK_SET(request, JOBSET_HASHES);
 }
 
 static void aim_at_set(struct generator *generator, struct rk_request *request)
@@ -171,6 +181,7 @@ void broker_make_plausible(struct generator *generator, struct rk_request *reque
     case RK_OP_QUEUE_PUBLISH: aim_publish_at_set(generator, request); break;
     case RK_OP_QUEUE_ACK:
     case RK_OP_JOBSET_SEAL:
+    case RK_OP_JOBSET_HASHES:
     case RK_OP_JOBSET_RESULTS: aim_at_set(generator, request); break;
     case RK_OP_ROUTES: draw_routes(generator, request); break;
     case RK_OP_OUTBOX_READ:

@@ -130,7 +130,7 @@ static void any_message(struct dice *dice, struct rk_message_in *in,
 
 static void do_publish(struct dice *dice)
 {
-    struct rk_slice keys[BATCH];
+    struct rk_slice keys[BATCH], hashes[BATCH];
     struct rk_message_in messages[BATCH];
     struct rk_header headers[BATCH];
     struct rk_request request = request_of(dice, RK_OP_QUEUE_PUBLISH);
@@ -159,6 +159,13 @@ static void do_publish(struct dice *dice)
                 keys[i] = any_name(dice);
             request.jobset_keys = (struct rk_strings){keys, request.message_count};
             RK_SET(&request, JOBSET_KEYS);
+        }
+        if (once_in(dice, 2)) {
+            for (uint32_t i = 0; i < request.message_count; i++)
+                hashes[i] =
+                    text_slice(once_in(dice, 2) ? "00000000000000a1" : "ff00000000000000");
+            request.jobset_hashes = (struct rk_strings){hashes, request.message_count};
+            RK_SET(&request, JOBSET_HASHES);
         }
     }
     if (once_in(dice, 6)) {
@@ -369,10 +376,11 @@ static void do_read(struct dice *dice)
 static void do_set(struct dice *dice)
 {
     static const enum rk_op ops[] = {
-        RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN, RK_OP_JOBSET_OPEN,    RK_OP_JOBSET_SEAL,
-        RK_OP_JOBSET_INFO, RK_OP_JOBSET_LIST, RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS};
+        RK_OP_JOBSET_OPEN,    RK_OP_JOBSET_OPEN,    RK_OP_JOBSET_OPEN,
+        RK_OP_JOBSET_SEAL,    RK_OP_JOBSET_INFO,    RK_OP_JOBSET_LIST,
+        RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_RESULTS, RK_OP_JOBSET_HASHES};
     struct rk_request request =
-        request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 8)]);
+        request_of(dice, once_in(dice, 50) ? RK_OP_JOBSET_CANCEL : ops[pick(dice, 9)]);
     struct rk_message_in steps[RK_JOBSET_STEPS];
     struct rk_header headers[RK_JOBSET_STEPS];
     if (request.op != RK_OP_JOBSET_LIST) request.name = any_name(dice);
@@ -395,6 +403,8 @@ static void do_set(struct dice *dice)
         MAYBE(ending, ENDING, (uint8_t)(1 + pick(dice, 4)));
         MAYBE(after, AFTER, text_slice(once_in(dice, 9) ? "x" : "2"));
         MAYBE(limit, LIMIT, 1 + pick(dice, 3));
+    } else if (request.op == RK_OP_JOBSET_HASHES) {
+        MAYBE(after, AFTER, text_slice(once_in(dice, 9) ? "x" : "2"));
     } else if (request.op == RK_OP_JOBSET_LIST) {
         if (once_in(dice, 2)) request.topic = RK_SLICE_EMPTY;
         MAYBE(prefix, PREFIX, text_slice(once_in(dice, 2) ? "b:" : "k2"));

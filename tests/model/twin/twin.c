@@ -427,10 +427,15 @@ static void request_across(const struct bench *bench, struct rk_request *request
     request->after = id_across(bench, request->after, 0);
 }
 
+static bool has_message_ids(const struct rk_reply *reply)
+{
+    return reply->op != RK_OP_JOBSET_HASHES;
+}
+
 static void reply_across(const struct bench *bench, struct rk_reply *reply)
 {
     reply->id = id_across(bench, reply->id, 1);
-    for (uint32_t i = 0; i < reply->ids.count; i++)
+    for (uint32_t i = 0; has_message_ids(reply) && i < reply->ids.count; i++)
         reply->ids.items[i] = id_across(bench, reply->ids.items[i], 1);
     for (uint32_t i = 0; i < reply->message_count; i++) {
         reply->messages[i].id = id_across(bench, reply->messages[i].id, 1);
@@ -637,10 +642,15 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     if (request->op == RK_OP_QUEUE_LIST) ask_store(&across);
     if (has_ended_idle(request, reply)) return;
     if (request->op == RK_OP_QUEUE_STATS) ask_store_of_all(&across);
-    for (uint32_t i = 0; i < reply->ids.count && i < twin->reply.ids.count; i++)
+    for (uint32_t i = 0;
+         has_message_ids(reply) && i < reply->ids.count && i < twin->reply.ids.count; i++)
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
     twin_outbox_reply(reply, &twin->reply, &twin->arena);
     twin_sets_reply(reply, &twin->reply, &twin->arena);
+    /* With a filter, only Redis looks beyond a full page for another match. */
+    if (request->op == RK_OP_JOBSET_LIST && twin->reply.after.size == 0 &&
+        (request->set_state != 0 || request->search.size != 0))
+        twin->reply.after = reply->after;
     reply_across(bench, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);

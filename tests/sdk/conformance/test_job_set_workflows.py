@@ -248,7 +248,7 @@ def test_the_newest_sets_of_no_handler_are_retained_after_an_error(sdk: Sdk) -> 
 
 @needs("wait_for")
 @pytest.mark.parametrize("verb", ["ack", "cancel"])
-def test_a_rerun_accepts_its_set_whatever_its_list(sdk: Sdk, verb: str) -> None:
+def test_a_rerun_accepts_a_shorter_list_or_a_cancelled_set(sdk: Sdk, verb: str) -> None:
     proxy, topic, parents = sdk.proxy(), sdk.topic(), sdk.topic("parents", deliveries_max=1)
     name = sdk.admin("queue.publish", topic=parents, data="parent")["id"] + "/first"
     worker = sdk.connect(proxy).start("queue.run", topic=parents, concurrency=1)
@@ -264,7 +264,7 @@ def test_a_rerun_accepts_its_set_whatever_its_list(sdk: Sdk, verb: str) -> None:
         sdk.admin("queue.ack", ids=[job["id"] for job in take_all(sdk, topic)])
     else:
         sdk.admin("jobset.cancel", topic=topic, name=name)
-    run(3)
+    run(1 if verb == "ack" else 3)
     sdk.wait_for_stats(parents, acked=1, dead=0)
     sdk.wait_for_stats(topic, published=2)
     worker.control("stop")

@@ -1,9 +1,11 @@
-"""What `submit` does in a later run of a parent job, for a set that is named after the job."""
+"""What a job's repeated `submit` does with the sealed set that is named after it."""
+
+import hashlib
 
 import pytest
 from harness.conformance.sdk import LONG_MS, Sdk
 
-pytestmark = pytest.mark.needs("wait_for")
+pytestmark = pytest.mark.needs("jobsets")
 
 
 class Parent:
@@ -15,47 +17,60 @@ class Parent:
         self.id = sdk.admin("queue.publish", topic=self.topic, data={"rows": [1]})["id"]
         self.worker = sdk.connect().start("queue.run", topic=self.topic, concurrency=1)
 
-    def run(self, *counts: int, waits_for: str = "") -> None:
-        submits = [{"name": self.id, "count": count} for count in counts]
+    def run(self, *counts: int) -> None:
+        """Each submit has that many equal items."""
         self.worker.control("resume", job=self.worker.event()["id"], wait_for_set={
-            "topic": self.rows, "name": waits_for or self.id, "submit": submits})
+            "topic": self.rows, "submit": [{"name": self.id, "count": count} for count in counts]})
 
-    def submit_and_fail(self) -> None:
-        self.run(3, waits_for="missing")
+    def submit_and_fail(self, count: int = 3) -> None:
+        self.run(count, count + 1)
         self.sdk.wait_for_stats(self.topic, failed=1)
-        self.finish_rows()
 
-    def finish_rows(self) -> None:
-        jobs = self.sdk.admin("queue.consume", topic=self.rows, max=3)["messages"]
-        self.sdk.admin("queue.ack", ids=[job["id"] for job in jobs])
-
-    def outcome(self) -> str:
+    def outcome(self, published: int = 3) -> str:
         state = self.sdk.admin("queue.job", id=self.id, wait_ms=30_000)["state"]
         self.worker.control("stop")
         self.worker.result()
-        self.sdk.wait_for_stats(self.rows, published=3)
+        self.sdk.wait_for_stats(self.rows, published=published)
         return str(state)
 
 
-@pytest.mark.parametrize("counts, outcome", [
-    ([0], "done"), ([2], "done"), ([3], "done"), ([4], "dead"), ([3, 2], "dead")],
-    ids=["empty", "shorter", "same", "longer", "second_submit"])
-def test_a_retry_may_have_a_shorter_list(sdk: Sdk, counts: list[int], outcome: str) -> None:
+@pytest.mark.parametrize("counts, outcome", [([0, 2, 3], "done"), ([4], "dead")],
+                         ids=["known", "new"])
+def test_a_retry_succeeds_only_without_a_new_item(sdk: Sdk, counts: list[int],
+                                                  outcome: str) -> None:
     parent = Parent(sdk)
     parent.submit_and_fail()
     parent.run(*counts)
     assert parent.outcome() == outcome
+    if outcome == "dead":
+        letter, = sdk.admin("queue.peek", topic=parent.topic, dead=True)["messages"]
+        assert "submit new items under another name" in letter["headers"]["rukun-reason"]
 
 
-@pytest.mark.parametrize("data, count, outcome", [
-    ([1], 5, "done"), ([2], 3, "done"), ([2], 5, "dead"), ([2], 2, "dead")],
-    ids=["same_data", "same_list", "longer", "shorter"])
-def test_a_repaired_parent_is_compared(sdk: Sdk, data: list[int], count: int, outcome: str) -> None:
+def test_the_hashes_are_portable_and_span_pages(sdk: Sdk) -> None:
+    parent, count = Parent(sdk), 4100
+    parent.submit_and_fail(count)
+    parent.run(count)
+    assert parent.outcome(count) == "done"
+    first = sdk.admin("jobset.hashes", topic=parent.rows, name=parent.id)["hashes"][0]
+    key = hashlib.sha256(b"jnull").hexdigest()[:24] + "-1"
+    assert first == hashlib.sha256(key.encode()).hexdigest()[:16]
+
+
+def test_a_cancelled_set_returns_its_state(sdk: Sdk) -> None:
     parent = Parent(sdk)
     parent.submit_and_fail()
-    parent.worker.control("resume", job=parent.worker.event()["id"], fail="again")
-    sdk.wait_for_stats(parent.topic, dead=1)
-    sdk.admin("queue.configure", topic=parent.topic, deliveries_max=1)
-    sdk.admin("queue.redrive", topic=parent.topic, ids=[parent.id], data={"rows": data})
-    parent.run(count)
-    assert parent.outcome() == outcome
+    sdk.admin("jobset.cancel", topic=parent.rows, name=parent.id)
+    parent.run(4)
+    assert parent.outcome() == "done"
+
+
+def test_a_set_without_hashes_returns_its_state(sdk: Sdk) -> None:
+    parent = Parent(sdk)
+    key = {"topic": parent.rows, "name": parent.id}
+    sdk.admin("jobset.open", **key, origin=5)
+    sdk.admin("queue.publish", topic=parent.rows, jobset=parent.id, jobset_offset=0,
+              messages=[{"data": 1}] * 3)
+    sdk.admin("jobset.seal", **key)
+    parent.run(4)
+    assert parent.outcome() == "done"

@@ -62,7 +62,7 @@ class Sample:
             "topics": [self.name], "publish": [{"topic": f"{self.name}-next", "data": 1}],
             "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
             "timezone": "UTC", "on_complete": step, "on_success": step, "on_abort": step,
-            "jobset_keys": ["k"], "json_values": ["1"],
+            "jobset_keys": ["k"], "jobset_hashes": ["0123456789abcdef"], "json_values": ["1"],
         } | self.known
         if self.operation.endswith("subscribe"):
             values["to"] = f"{self.name}-copy"

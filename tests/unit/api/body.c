@@ -75,8 +75,10 @@ static void set_in_bounds(json_t *body, const struct rk_field_rule *rule)
 /* Some fields constrain others. */
 static void reconcile(json_t *body, enum rk_op op, bool is_plural)
 {
-    if (op == RK_OP_QUEUE_PUBLISH)
+    if (op == RK_OP_QUEUE_PUBLISH) {
         json_object_set_new(body, "jobset_keys", json_pack("[s]", "key"));
+        json_object_set_new(body, "jobset_hashes", json_pack("[s]", "0123456789abcdef"));
+    }
     if (op == RK_OP_QUEUE_REDRIVE)
         json_object_set_new(body, "ids", json_pack("[s]", "one"));
     if (op != RK_OP_QUEUE_ACK) return;

@@ -68,7 +68,7 @@ static json_t *copies(json_t *item, size_t count)
 /* Adds what a field needs beside it. */
 static void add_partner(json_t *body, enum rk_field field, size_t count)
 {
-    if (field == RK_FIELD_JOBSET_KEYS) {
+    if (field == RK_FIELD_JOBSET_KEYS || field == RK_FIELD_JOBSET_HASHES) {
         json_object_del(body, "data");
         json_object_set_new(body, "messages", copies(json_pack("{s:i}", "data", 1), count));
     } else if (field == RK_FIELD_RESULTS || field == RK_FIELD_NEW_DATA) {
@@ -155,7 +155,10 @@ static json_t *list_of(const struct rk_field_rule *rule, size_t count)
     for (size_t i = 0; i < count; i++) {
         json_t *item;
         switch (rk_field_info(rule->field)->kind) {
-        case RK_KIND_STRINGS: item = json_sprintf("%zu", i); break;
+        case RK_KIND_STRINGS:
+            item = rule->field == RK_FIELD_JOBSET_HASHES ? json_sprintf("%016zx", i + 1)
+                                                         : json_sprintf("%zu", i);
+            break;
         case RK_KIND_MESSAGES:
             item = json_pack("{s:i}", "data", (int)i);
             if (rule->field == RK_FIELD_PUBLISH)

@@ -42,8 +42,8 @@ class JobSet:
         """Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
         jobs that are missing. Without keys, it raises unless the list begins with the set's jobs.
         After the seal, it raises unless it has the same jobs. It raises Gone if the set was
-        cancelled or has expired. When a job runs again after `Job.wait_for`, its submit of a set
-        whose name contains its message ID only returns the state, unless the set is still open.
+        cancelled or has expired. A job's repeated submit of a sealed set whose name contains its
+        message ID returns the state, and raises only if the list has a new item.
 
         key: returns a str or an int that identifies an item, such as its row ID. A repeat can then
             have other items, in any order. Items with the same key are one job.

@@ -13,6 +13,7 @@ KeyFunction = Callable[[Any], "str | int"]
 
 _HASH_DIGITS = 24
 _DIGEST_SIZE = 6
+_MEMBER_HASH_DIGITS = 16
 _EXACT_MAX = 2 ** 53
 _may_have_float = re.compile(rb"\d[.eE]").search
 _to_json = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode
@@ -55,6 +56,11 @@ class Keys:
         text = hashlib.sha256(canonical).hexdigest()[:_HASH_DIGITS]
         count = self._occurrences[text] = self._occurrences.get(text, 0) + 1
         return f"{text}-{count}"
+
+
+def hash_of(key: str) -> str:
+    """What a job's own set stores for the item with this key."""
+    return hashlib.sha256(key.encode()).hexdigest()[:_MEMBER_HASH_DIGITS]
 
 
 def keys_of(key: KeyFunction | None, key_by_data: bool) -> Keys | None:

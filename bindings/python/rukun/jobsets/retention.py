@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
-import zlib
-from typing import Any
 
 from .. import errors, notices
 from ..paging import Steps
@@ -15,8 +13,6 @@ RELEASE_SECONDS = 2
 _TTL_MS_MIN = 100
 _UNOWNED_MAX = 256
 _ANY_OWNER = "*"
-#: The two lowest bits of an origin name its SDK, because each hashes its own form of the data.
-_SDK_MASK, _SDK = 3, 1
 
 #: Those of the job whose handler or `with` block is running.
 current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
@@ -24,38 +20,21 @@ current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
 
 
 class HandlerSets:
-    """The sets that one run of a job has submitted or waited for.
+    """The sets that one run of a job has submitted or waited for."""
 
-    is_rerun: an earlier delivery has ended without a failure, as a wait does."""
+    __slots__ = ("has_waited", "_owner", "_names")
 
-    __slots__ = ("has_waited", "_owner", "is_rerun", "has_failed", "_data", "_names")
-
-    def __init__(self, message_id: str, attempt: int, failures: int, data: bytes):
+    def __init__(self, message_id: str):
         self.has_waited = False
         self._owner = message_id
-        self.is_rerun = attempt > failures + 1
-        self.has_failed = failures > 0
-        self._data = data
         self._names: dict[tuple[str, str], None] = {}
 
-    def add(self, key: dict[str, str]) -> bool:
-        """Returns whether the set is new to this run."""
-        is_new = (key["topic"], key["name"]) not in self._names
+    def add(self, key: dict[str, str]) -> None:
         self._names[key["topic"], key["name"]] = None
-        return is_new
 
     def owns(self, name: str) -> bool:
         """Whether a set of this name can only come from a run of this job."""
         return self._owner in name
-
-    def origin(self) -> int:
-        return zlib.crc32(self._data) & ~_SDK_MASK | _SDK
-
-    def has_submitted(self, info: dict[str, Any]) -> bool:
-        """Whether an earlier run has submitted this set of the job from the same data."""
-        origin = info.get("origin", 0)
-        has_changed = origin & _SDK_MASK == _SDK and origin != self.origin()
-        return info["state"] != "open" and not has_changed
 
     def retain(self) -> Steps[None]:
         for topic, name in list(self._names):

@@ -11,7 +11,7 @@ from ..paging import Steps
 from ..records import JobSetInfo
 from ..serializers import Codec
 from . import retention
-from .keys import Keys
+from .keys import Keys, hash_of
 from .steps import Fields, payload_of, to_sorted_json
 
 _BATCH_MAX = 1000
@@ -23,12 +23,14 @@ _SHRINK = 8
 class _Job(NamedTuple):
     fields: Fields
     key: str
+    hash: str
     checksum: int  # of the list up to and including this job
 
 
 class Submission:
     """The state of the set decides what happens to a list:
 
+    - The calling job's own sealed set gets none. It must have the hash of each item.
     - A `keyed` set gets every job with its key, and skips those that it has.
     - A set that was sealed with a digest gets none. The list is compared with the digest.
     - Any other set gets the jobs after its position `added`, if the checksums agree up to there.
@@ -53,24 +55,37 @@ class Submission:
         self._stored_count = self._stored_checksum = self._incarnation = self._digest = 0
         self._is_keyed = self._is_sealed = self._is_created = self._has_added = False
         self._has_stored_prefix = False  # the list has had the set's checksum at its position
-        self._before_failure: Fields | None = None  # the sealed set of a failed run
+        self._own_keys: Keys | None = None  # for the hashes, if the set is the calling job's
+        self._submitted: JobSetInfo | None = None  # that set, if it was already sealed
+        self._hashes: set[str] = set()  # of that sealed set
 
     def begin(self) -> Steps[JobSetInfo | None]:
-        """Opens the set. Returns its state instead if an earlier run of the calling job has
-        submitted it from the same data, because the list and the next steps may have changed."""
-        sets = retention.current.get()
-        is_first = sets is not None and sets.add(self._key)
-        if sets is None or not sets.owns(self._key["name"]):
-            yield from self.open()
-            return None
-        if sets.is_rerun:
+        """Opens the set, unless the calling job has sealed it before. Returns the state of such a
+        set if the list needs no check."""
+        if (sets := retention.current.get()) is not None:
+            sets.add(self._key)
+        if sets is not None and sets.owns(self._key["name"]):
+            self._own_keys = self._keys or Keys(None)
             with contextlib.suppress(errors.NotFound, errors.Forbidden):
-                if sets.has_submitted(info := (yield "jobset.info", self._key)):
-                    return JobSetInfo._of(info | {"created": False})
-        self._opening = self._opening | {"origin": sets.origin()}
-        if sets.has_submitted(info := (yield from self.open())) and sets.has_failed and is_first:
-            self._before_failure = info
+                info = yield "jobset.info", self._key
+                if info["state"] not in ("open", "expired"):
+                    is_checked = self._verify and info["state"] != "cancelled" and \
+                        (yield from self._read_hashes(info["added"]))
+                    self._submitted = JobSetInfo._of(info | {"created": False})
+                    return None if is_checked else self._submitted
+        yield from self.open()
         return None
+
+    def _read_hashes(self, added: int) -> Steps[bool]:
+        """Returns whether the set has one for each of its creator's jobs."""
+        count, cursor = 0, {}
+        while True:
+            page = yield "jobset.hashes", self._key | cursor
+            self._hashes.update(page["hashes"])
+            count += len(page["hashes"])
+            if "after" not in page:
+                return count >= added
+            cursor = {"after": page["after"]}
 
     def open(self) -> Steps[Fields]:
         info = yield from self._open()
@@ -98,17 +113,31 @@ class Submission:
         """Returns whether `flush` must follow."""
         encoded, encoding = self._codec.encode(data)
         payload = payload_of(encoded, encoding)
-        key = "" if self._keys is None else self._keys.add(data, encoded, payload)
+        keys = self._keys or self._own_keys
+        key = "" if keys is None else keys.add(data, encoded, payload)
+        hashed = "" if self._own_keys is None else hash_of(key)
+        if self._submitted is not None:
+            self._require_known(hashed)
+            return self._count % _BATCH_MAX == 0
         canonical = to_sorted_json(payload).encode()
         self._count += 1
         self._checksum = zlib.crc32(canonical, self._checksum)
         if self._count == self._stored_count:
             self._has_stored_prefix = self._checksum == self._stored_checksum
-        self._batch.append(_Job(payload | self._options, key, self._checksum))
+        self._batch.append(_Job(payload | self._options, key, hashed, self._checksum))
         self._batch_bytes += len(canonical) + len(key) + self._options_bytes
         return len(self._batch) == _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES
 
+    def _require_known(self, hashed: str) -> None:
+        if hashed not in self._hashes:
+            raise self._error(_rukun.EVERSION, "was sealed by this job without the item at index "
+                              f"{self._count}; submit new items under another name, or pass `key` "
+                              "together with verify=False to ignore them")
+        self._count += 1
+
     def flush(self) -> Steps[None]:
+        if self._submitted is not None:
+            return
         while jobs := self._missing()[:self._request_max]:
             try:
                 yield from self._publish(jobs)
@@ -131,6 +160,7 @@ class Submission:
             topic=self._key["topic"], jobset=self._key["name"], jobset_offset=self._stored_count,
             jobset_checksum=jobs[-1].checksum, jobset_incarnation=self._incarnation,
             jobset_keys=[job.key for job in jobs] if self._is_keyed else None,
+            jobset_hashes=[job.hash for job in jobs] if self._own_keys else None,
             messages=[job.fields for job in jobs]))
         self._has_added = True
         if self._is_keyed:
@@ -141,10 +171,9 @@ class Submission:
             self._stored_checksum = jobs[-1].checksum
 
     def seal(self) -> Steps[JobSetInfo]:
+        if self._submitted is not None:
+            return self._submitted
         yield from self.flush()
-        # A live query returns less once the set's jobs have run.
-        if self._before_failure is not None and self._count < self._stored_count:
-            return JobSetInfo._of(self._before_failure | {"created": False})
         while True:
             if self._digest:
                 self._compare()

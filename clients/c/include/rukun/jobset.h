@@ -48,7 +48,8 @@ static inline void rukun_submit_opts_init(rukun_submit_opts *opts)
 }
 
 /* Opens the set, adds any number of jobs and seals it. Until the seal, a repeat adds the
- * jobs that are missing. `info` may be NULL.
+ * jobs that are missing. `info` may be NULL. In a handler's thread, a repeat for a sealed
+ * set whose name contains the job's message_id fails only if the list has a new item.
  * RUKUN_EVERSION: the set has other jobs.  RUKUN_EINVAL: it is sealed with fewer.
  * RUKUN_EEXIST: it has other next steps.  RUKUN_EGONE: it is cancelled or has expired. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_jobset_submit(

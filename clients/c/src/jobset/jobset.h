@@ -22,7 +22,22 @@ enum rk_status rk_set_call(struct rk_set_state *out, rukun_client *client,
 /* Fills out[0] to out[count - 1] with the keys of key_by_data, which are in the arena. */
 enum rk_status rk_keys_by_data(struct rk_slice *out, const rukun_message *jobs,
                                size_t count, struct rk_arena *arena, rukun_error *err);
+/* Fills out[0] to out[count - 1] with what a job's own set stores for these keys. */
+enum rk_status rk_keys_hash(struct rk_slice *out, const struct rk_slice *keys, size_t count,
+                            struct rk_arena *arena, rukun_error *err);
 /* Identifies the keys in any order. */
 enum rk_status rk_keys_digest(uint64_t *out, const struct rk_slice *keys, size_t count,
                               rukun_error *err);
+
+/* repeat.c */
+struct rk_set_repeat {
+    const char *topic, *name;
+    uint64_t added;
+    const struct rk_slice *hashes;
+    size_t count;
+};
+/* Sets *out to the index of the first of `hashes` that the sealed set lacks. It is `count`
+ * if there is none, or if the set does not have a hash for each of its `added` jobs. */
+enum rk_status rk_set_find_new(size_t *out, rukun_client *client,
+                               const struct rk_set_repeat *repeat, rukun_error *err);
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/jobset.h"
 #include "api/table.h"
 
 enum { HASH_SIZE = 12, DIGEST_SIZE = 6, KEY_SIZE = 2 * HASH_SIZE + 22 };
@@ -164,6 +165,21 @@ enum rk_status rk_keys_by_data(struct rk_slice *out, const rukun_message *jobs,
             end += snprintf(end, 3, "%02x", all[i].hash[at]);
         (void)snprintf(end, KEY_SIZE - (size_t)(end - text), "-%zu", occurrence);
         out[all[i].index] = rk_slice_of_string(text);
+    }
+    return RK_OK;
+}
+
+enum rk_status rk_keys_hash(struct rk_slice *out, const struct rk_slice *keys, size_t count,
+                            struct rk_arena *arena, rukun_error *err)
+{
+    char *text = rk_arena_calloc(arena, count + 1, RK_JOBSET_HASH_DIGITS);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t hash[SHA256_DIGEST_LENGTH];
+        if (text == NULL || SHA256(keys[i].data, keys[i].size, hash) == NULL)
+            return rk_error_set(err, RK_ENOMEM, "out of memory");
+        out[i] = rk_slice_of(text, RK_JOBSET_HASH_DIGITS);
+        for (size_t at = 0; at < RK_JOBSET_HASH_DIGITS / 2; at++)
+            text += snprintf(text, 3, "%02x", hash[at]);
     }
     return RK_OK;
 }

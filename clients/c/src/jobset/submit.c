@@ -1,6 +1,7 @@
 /* submit.c - adds a list of jobs to a set, so that a repeat adds none twice.
  *
  * The state of the set decides what happens to the list:
+ * - The calling job's own sealed set gets none. It must have the hash of each item.
  * - A keyed set gets every job with its key, and skips those that it has.
  * - A set that was sealed with a digest gets none. The list is compared with the digest.
  * - Any other set gets the jobs after its position, if the checksums agree up to there. */
@@ -10,6 +11,7 @@
 
 #include "base/crc32c.h"
 #include "shared/options.h"
+#include "worker/worker.h"
 
 enum {
     REQUEST_SIZE = 512 << 10,
@@ -30,8 +32,9 @@ struct submission {
     struct rk_message_in each; /* the options of every job */
     struct rk_message_in steps[3];
     struct rk_message_in *batch;
-    uint32_t *checksums;   /* [n] covers the first n jobs */
-    struct rk_slice *keys; /* NULL: it resumes only by position */
+    uint32_t *checksums;     /* [n] covers the first n jobs */
+    struct rk_slice *keys;   /* NULL: it resumes only by position */
+    struct rk_slice *hashes; /* NULL unless the set is named after the calling job */
     uint64_t digest;
     struct rk_set_state set;
     uint64_t incarnation;
@@ -81,6 +84,23 @@ static enum rk_status keys_fill(struct submission *u)
     return status == RK_OK ? rk_keys_digest(&u->digest, u->keys, u->count, u->err) : status;
 }
 
+static enum rk_status hashes_fill(struct submission *u)
+{
+    const char *job = rk_handler_job();
+    if (job == NULL || strstr(u->name, job) == NULL) return RK_OK;
+    struct rk_slice *hashes = rk_arena_calloc(&u->arena, u->count + 1, sizeof(*hashes));
+    if (hashes == NULL) return rk_error_set(u->err, RK_ENOMEM, "out of memory");
+    enum rk_status status =
+        u->keys == NULL ? rk_keys_by_data(hashes, u->jobs, u->count, &u->arena, NULL)
+                        : RK_OK;
+    /* Such data has no portable form, so a repeat needs the same list, as in other sets. */
+    if (status == RK_ECONVERT) return RK_OK;
+    if (status != RK_OK) return rk_error_set(u->err, status, "out of memory");
+    u->hashes = hashes;
+    return rk_keys_hash(hashes, u->keys != NULL ? u->keys : hashes, u->count, &u->arena,
+                        u->err);
+}
+
 /* Rejects what it can before the set exists. */
 static enum rk_status prepare(struct submission *u)
 {
@@ -113,7 +133,40 @@ static enum rk_status prepare(struct submission *u)
                                       u->opts.on_abort};
     for (int i = 0; status == RK_OK && i < 3; i++)
         status = step_fill(u, &u->steps[i], steps[i]);
-    return status == RK_OK ? keys_fill(u) : status;
+    if (status == RK_OK) status = keys_fill(u);
+    return status == RK_OK ? hashes_fill(u) : status;
+}
+
+/* *out: the calling job has sealed the set before. Its list may have become shorter since,
+ * but a new item would never run. */
+static enum rk_status check_repeat(bool *out, struct submission *u)
+{
+    struct rk_request request;
+    struct rk_set_state set = {0};
+    rukun_error problem;
+    rukun_error_init(&problem);
+    rk_set_request(&request, RK_OP_JOBSET_INFO, u->topic, u->name);
+    enum rk_status status = rk_set_call(&set, u->client, &request, &problem);
+    const char *state = set.info.state;
+    if (strcmp(state, "open") == 0 || strcmp(state, "expired") == 0) return RK_OK;
+    const struct rk_set_repeat repeat = {u->topic, u->name, set.added, u->hashes, u->count};
+    size_t index = u->count;
+    if (status == RK_OK && u->opts.verify && strcmp(state, "cancelled") != 0)
+        status = rk_set_find_new(&index, u->client, &repeat, &problem);
+    if (status == RK_ENOENT || status == RK_EDENIED) return RK_OK;
+    if (status != RK_OK) {
+        rk_error_copy(u->err, &problem);
+        return status;
+    }
+    if (index != u->count)
+        return rk_error_set(u->err, RK_EVERSION,
+                            "job set \"%.64s\" was sealed by this job without the item at "
+                            "index %zu; submit new items under another name, or pass keys "
+                            "together with verify = 0 to ignore them",
+                            u->name, index);
+    u->set = set;
+    *out = true;
+    return RK_OK;
 }
 
 static enum rk_status open_set(struct submission *u)
@@ -187,6 +240,10 @@ static enum rk_status publish(struct submission *u, size_t first, size_t count)
     if (u->set.is_keyed) {
         request.jobset_keys = (struct rk_strings){u->keys + first, (uint32_t)count};
         RK_SET(&request, JOBSET_KEYS);
+    }
+    if (u->hashes != NULL) {
+        request.jobset_hashes = (struct rk_strings){u->hashes + first, (uint32_t)count};
+        RK_SET(&request, JOBSET_HASHES);
     }
     struct rk_call *call = NULL;
     struct rk_reply reply;
@@ -286,9 +343,11 @@ rukun_status rukun_jobset_submit(rukun_client *client, const char *topic, const 
     RK_GUARD(guard, submission_fini, &u);
     enum rk_status status = RK_OPTIONS_TAKE(&u.opts, opts, "opts", err);
     if (status == RK_OK) status = prepare(&u);
-    if (status == RK_OK) status = open_set(&u);
-    if (status == RK_OK) status = add_missing(&u);
-    if (status == RK_OK) status = seal(&u);
+    bool is_repeat = false;
+    if (status == RK_OK && u.hashes != NULL) status = check_repeat(&is_repeat, &u);
+    if (status == RK_OK && !is_repeat) status = open_set(&u);
+    if (status == RK_OK && !is_repeat) status = add_missing(&u);
+    if (status == RK_OK && !is_repeat) status = seal(&u);
     if (status != RK_OK && (u.is_created || u.has_added)) rk_error_set_unknown(err);
     u.set.info.created = u.is_created;
     if (status == RK_OK && info != NULL) *info = u.set.info;

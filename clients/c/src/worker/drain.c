@@ -7,7 +7,7 @@
 
 enum { CLOSE_CHECK_MS = 200 };
 
-static _Thread_local bool is_in_handler;
+static _Thread_local const char *handler_job; /* its message ID; NULL outside a handler */
 
 void rk_workers_init(struct rk_workers *workers)
 {
@@ -24,11 +24,16 @@ void rk_workers_fini(struct rk_workers *workers)
     pthread_cond_destroy(&workers->changed);
 }
 
-bool rk_handler_mark(bool is_running)
+const char *rk_handler_mark(const char *message_id)
 {
-    bool before = is_in_handler;
-    is_in_handler = is_running;
+    const char *before = handler_job;
+    handler_job = message_id;
     return before;
+}
+
+const char *rk_handler_job(void)
+{
+    return handler_job;
 }
 
 void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request)
@@ -37,7 +42,7 @@ void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request)
         request->op == RK_OP_LOCK_ACQUIRE &&
         rk_slice_has_prefix(request->resource, RK_SLICE_LITERAL(RK_ELECTION_PREFIX));
     call->is_drainable =
-        !is_in_handler && (is_campaign || request->op == RK_OP_QUEUE_CONSUME);
+        handler_job == NULL && (is_campaign || request->op == RK_OP_QUEUE_CONSUME);
 }
 
 /* The object of a call that has failed can be reused to undo it, which must continue. */

@@ -64,11 +64,11 @@ static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
         if (wait_ms == 0 && rk_gate_enter(runner, work)) {
             rukun_error failure;
             rukun_error_init(&failure);
-            bool was_in_handler = rk_handler_mark(true);
+            const char *outer_job = rk_handler_mark(work->shown.message_id);
             rk_cancel_restore(runner->cancel_state);
             status = (enum rk_status)handler(&work->shown, runner->context, &failure);
             runner->cancel_state = rk_cancel_disable();
-            (void)rk_handler_mark(was_in_handler);
+            (void)rk_handler_mark(outer_job);
             /* A child that the handler has forked settles nothing. */
             if (rk_client_check(runner->client, err) != RK_OK) return RK_EFORK;
             (void)rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
@@ -112,14 +112,14 @@ struct caller {
     struct rk_runner *runner;
     rukun_retry retry;
     uint64_t deadline_ms;
-    bool is_in_handler;
+    const char *job; /* see rk_handler_mark */
 };
 
 static void run_end(void *context)
 {
     const struct caller *caller = context;
     struct rukun_client *client = caller->runner->client;
-    (void)rk_handler_mark(caller->is_in_handler);
+    (void)rk_handler_mark(caller->job);
     (void)rukun_deadline_use(caller->deadline_ms);
     (void)rukun_retry_use(caller->retry);
     if (rk_client_check(client, NULL) != RK_OK) return;
@@ -131,8 +131,7 @@ static enum rk_status run_in_pool(struct rk_runner *runner, rukun_handler handle
                                   struct rate *rate, rukun_error *err)
 {
     struct caller caller = {runner, rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED),
-                            rukun_deadline_use(0), rk_handler_mark(false)};
-    (void)rk_handler_mark(caller.is_in_handler);
+                            rukun_deadline_use(0), rk_handler_job()};
     rukun_error own;
     rukun_error_init(&own);
     rk_client_retain(runner->client);

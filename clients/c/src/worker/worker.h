@@ -89,8 +89,10 @@ struct rk_runner {
 /* drain.c */
 void rk_workers_init(struct rk_workers *workers);
 void rk_workers_fini(struct rk_workers *workers);
-/* Marks whether the calling thread runs a handler. Returns the former mark. */
-bool rk_handler_mark(bool is_running);
+/* Marks the job whose handler the calling thread runs, or none. Returns the former mark. */
+const char *rk_handler_mark(const char *message_id);
+/* The message ID of the job whose handler this thread is running, or NULL. */
+const char *rk_handler_job(void);
 /* (lock) */
 void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request);
 /* (io) Ends the call instead of sending it, if the drain applies to it. */

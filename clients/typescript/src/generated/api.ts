@@ -956,6 +956,34 @@ export interface JobsetCancelResponse {
 }
 
 /**
+ * The request of `jobset.hashes`.
+ *
+ * Lists the `jobset_hashes` of a set's jobs, in the order in which they joined. A repeated `submit`
+ * uses them to find new items. Jobs without a hash are omitted, so a page can be empty although it
+ * has `after`. A set has no hashes once it is `shrunk`, or after a migration.
+ *
+ * Permission: `jobset.hashes`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface JobsetHashesRequest {
+  /** Topic of the set. */
+  topic: string;
+  /** Name of the set. */
+  name: string;
+  /** The `after` of the previous page. */
+  after?: string | undefined;
+}
+
+/** The response of `jobset.hashes`. */
+export interface JobsetHashesResponse {
+  /** The hashes of up to 4,096 jobs. */
+  hashes: string[];
+  /** Cursor for the next page. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
  * The request of `jobset.info`.
  *
  * Returns the state and the counts of a set, or fails with `not_found`.
@@ -3190,6 +3218,11 @@ export interface QueuePublishRequest {
    */
   jobset_keys?: readonly string[] | undefined;
   /**
+   * One hash for each message, as 16 lowercase hexadecimal digits that are not all 0. The set
+   * stores it with the job, and `jobset.hashes` returns it. Requires `jobset`.
+   */
+  jobset_hashes?: readonly string[] | undefined;
+  /**
    * For a worker that continues an accepted job. The messages may use up to twice the limits of a
    * quota, the nodes' memory reserve for follow-ups, and up to 105% of the `maxmemory` of Redis.
    */
@@ -4623,6 +4656,7 @@ export interface Operations {
   "cluster.replace": { request: ClusterReplaceRequest; response: ClusterReplaceResponse };
   "cluster.transfer": { request: ClusterTransferRequest; response: ClusterTransferResponse };
   "jobset.cancel": { request: JobsetCancelRequest; response: JobsetCancelResponse };
+  "jobset.hashes": { request: JobsetHashesRequest; response: JobsetHashesResponse };
   "jobset.info": { request: JobsetInfoRequest; response: JobsetInfoResponse };
   "jobset.list": { request: JobsetListRequest; response: JobsetListResponse };
   "jobset.open": { request: JobsetOpenRequest; response: JobsetOpenResponse };
@@ -4786,6 +4820,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "jobset.cancel": {
     effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "jobset.hashes": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
   "jobset.info": {
     effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: true,

@@ -81,7 +81,8 @@ export class JobSet<T = unknown, R = unknown> {
    * Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the jobs
    * that are missing. Without keys, it rejects unless the list begins with the set's jobs. After
    * the seal, it rejects unless it has the same jobs. It rejects with `gone` if the set was
-   * cancelled or has expired.
+   * cancelled or has expired. A job's repeated submit of a sealed set whose name contains its
+   * `messageId` returns the state, and rejects only if the list has a new item.
    */
   async submit(jobs: Iterable<T> | AsyncIterable<T>,
     options: SubmitOptions<T> = {}): Promise<api.JobsetOpenResponse> {

@@ -7,6 +7,7 @@ import { decodeValue } from "../values";
 
 const HASH_DIGITS = 24;
 const DIGEST_BYTES = 6;
+const MEMBER_HASH_DIGITS = 16;
 
 function canonical(value: unknown): string {
   if (typeof value === "number" && !Number.isSafeInteger(value)) {
@@ -21,6 +22,11 @@ function canonical(value: unknown): string {
     .sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
     .map(([name, item]) => `${JSON.stringify(name)}:${canonical(item)}`);
   return `{${members.join(",")}}`;
+}
+
+/** @internal What a job's own set stores for the item with this key. */
+export function memberHash(key: string): string {
+  return createHash("sha256").update(key).digest("hex").slice(0, MEMBER_HASH_DIGITS);
 }
 
 /** @internal The keys of one list of jobs, in order. */

@@ -4,7 +4,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions, Core } from "../core/core";
 import { isRukunError } from "../errors";
 import { jobSetKey } from "./awaited";
-import type { Origin } from "./origin";
 
 /** @internal */
 export interface SetName { topic: string; name: string }
@@ -70,26 +69,16 @@ export class HandlerSets {
   hasWaited = false;
   private readonly sets = new Map<string, SetName>();
 
-  /** @param isRerun An earlier delivery has ended without a failure, as a wait does. */
-  constructor(private readonly core: Core, private readonly owner: string,
-    readonly isRerun: boolean, readonly hasFailed: boolean, readonly origin: Origin) {}
+  constructor(private readonly core: Core, private readonly owner: string) {}
 
-  /** Returns whether the set is new to this run. */
-  add({ topic, name }: SetName): boolean {
-    const isNew = !this.sets.has(jobSetKey(topic, name));
+  add({ topic, name }: SetName): void {
     this.sets.set(jobSetKey(topic, name), { topic, name });
     unownedSets.get(this.core)?.delete(jobSetKey(topic, name));
-    return isNew;
   }
 
   /** Whether a set of this name can only come from a run of this job. */
   owns(name: string): boolean {
     return name.includes(this.owner);
-  }
-
-  /** Whether an earlier run has submitted this set of the job from the same data. */
-  hasSubmitted({ state, origin }: { state: string; origin?: number | undefined }): boolean {
-    return state !== "open" && !this.origin.differsFrom(origin);
   }
 
   async retain(options: CallOptions): Promise<void> {

@@ -3,6 +3,7 @@
 local function joining()
     local JOBS_MAX = 10000000 -- RK_JOBSET_JOBS_MAX
     local sets, join = jobsets(), {}
+    local hashes = {} -- of the jobs that have joined
 
     -- Without an index, the job takes the next one if it has a key.
     local function enroll(jobset, input, index)
@@ -15,10 +16,13 @@ local function joining()
                 input.first.id, input.first.ordinal, jobset.keys = m.id, row.ordinal, jobset.keys + 1
             end
             sets.row_save(jobset, row, sets.PENDING, '')
+            hashes[#hashes + 1] = input.member_hash
         end
     end
 
-    local function renew(jobset)
+    local function finish_joining(jobset)
+        if hashes[1] then sets.hashes_append(jobset, hashes) end
+        hashes = {}
         if jobset.state == sets.OPEN then
             sets.state_set(jobset, sets.OPEN, 0, now + jobset.ttl_ms)
         end
@@ -62,7 +66,7 @@ local function joining()
                 jobset.added, jobset.checksum = jobset.keys, checksum
                 sets.touch(jobset, count * sets.KEY_BYTES)
             end
-            renew(jobset)
+            finish_joining(jobset)
             return jobset.added
         end
     end
@@ -73,6 +77,10 @@ local function joining()
         local offset, checksum, incarnation, name =
             ARGV[RK_ENTER_JOBSET]:match('^(%d*) (%d+) (%d+) (.*)$')
         local jobset, has_keys = sets.load(topic, name), ARGV[RK_ENTER_JOBSET_KEYS] ~= ''
+        local packed, size = ARGV[RK_ENTER_JOBSET_HASHES], sets.HASH_SIZE
+        for i = 1, #packed / size do
+            inputs[i].member_hash = packed:sub((i - 1) * size + 1, i * size)
+        end
         offset, incarnation = tonumber(offset), incarnation + 0
         if not jobset or incarnation ~= 0 and incarnation ~= jobset.incarnation then
             return unknown()
@@ -93,7 +101,7 @@ local function joining()
         for i, input in ipairs(inputs) do enroll(jobset, input, offset and offset + i - 1 or -1) end
         return too_many(jobset, #inputs, offset), function()
             if offset then jobset.added, jobset.checksum = offset + #inputs, checksum + 0 end
-            renew(jobset)
+            finish_joining(jobset)
         end
     end
 
@@ -120,7 +128,7 @@ local function joining()
                 if input.set then
                     enroll(input.set, input, -1)
                     publish_one(topic, input)
-                    renew(input.set)
+                    finish_joining(input.set)
                 end
             end
         end

@@ -9,6 +9,12 @@ local sets, operations = jobsets(), {}
 
 local function unknown() return refuse(RK_ENOENT, 'name', 'the job set does not exist') end
 
+local function bad_cursor()
+    local cursor = ARGV[RK_ROWS_FIRST]
+    return (#cursor > 9 or cursor:find('%D')) and
+        refuse(RK_EINVAL, 'after', 'the cursor of subscriptions is invalid') -- BAD_CURSOR
+end
+
 -- The number says whether the set is new.
 function operations.open(topic, jobset)
     local fingerprint, replaced = ARGV[RK_OPEN_FINGERPRINT] + 0, nil
@@ -113,10 +119,8 @@ function operations.results(_, jobset)
     if jobset.shrunk == 1 then
         return refuse(RK_EGONE, 'name', 'the results of the job set were evicted')
     end
-    local cursor = ARGV[RK_ROWS_FIRST]
-    if #cursor > 9 or cursor:find('%D') then
-        return refuse(RK_EINVAL, 'after', 'the cursor of subscriptions is invalid') -- BAD_CURSOR
-    end
+    local cursor, refusal = ARGV[RK_ROWS_FIRST], bad_cursor()
+    if refusal then return refusal end
     local answer, is_any = answer_of(0), ARGV[RK_ROWS_ENDING] == '0'
     local ending = ARGV[RK_ROWS_ENDING] % 4 -- RK_ENDING_PENDING is PENDING
     local count = is_any and jobset.total - jobset.pending or jobset[sets.COUNTERS[ending]]
@@ -125,6 +129,15 @@ function operations.results(_, jobset)
             ARGV[RK_ROWS_LIMIT] + 0, is_any and {true, true, true} or {[ending] = true})
     end
     return answer
+end
+
+-- The number is the cursor.
+function operations.hashes(_, jobset)
+    local refusal = not jobset and unknown() or bad_cursor()
+    if refusal then return refusal end
+    local first, total = tonumber(ARGV[RK_ROWS_FIRST]) or 0, jobset.shrunk == 0 and jobset.total or 0
+    local stop = math.min(first + ARGV[RK_ROWS_LIMIT], total)
+    return answer_of(stop < total and stop or 0, sets.hashes_load(jobset, first, stop))
 end
 
 -- The value is the last name that was examined, if the limit on those ended the page.

@@ -1,5 +1,6 @@
 -- Part of the job set script: the jobs that need a retained set, from format 9 on.
--- core/state/jobsets/owners.c has the rules. In a list, a space follows each ID.
+-- core/state/jobsets/owners.c has the rules. In a list, a space follows each ID. A space at
+-- the start stands for jobs that did not fit.
 --- @include "jobsets/sets.lua"
 
 local ANY_RETAINER = 0 -- RK_RETAINER_ANY
@@ -12,7 +13,7 @@ end
 
 -- Applies the arguments of a jobset.retain, before the set's time and retainer change.
 local function owners_note(jobset)
-    local RELEASE_MS, OWNERS_MAX = 100, 64 -- RK_JOBSET_RELEASE_MS, RK_JOBSET_OWNERS_MAX
+    local RELEASE_MS, OWNERS_MAX = 100, 1024 -- RK_JOBSET_RELEASE_MS, RK_JOBSET_OWNERS_MAX
     local old, job, ids = owners_of(jobset), ARGV[RK_SEAL_JOB], {}
     local is_release = ARGV[RK_SEAL_TTL_MS] + 0 <= RELEASE_MS
     local is_retained = jobset.retained > now and jobset.retainer ~= ANY_RETAINER
@@ -23,7 +24,8 @@ local function owners_note(jobset)
         if id ~= job then ids[#ids + 1] = id .. ' ' end
     end
     if job ~= '' and not is_release then ids[#ids + 1] = job .. ' ' end
-    local list = table.concat(ids, '', math.max(#ids - OWNERS_MAX, 0) + 1)
+    local has_others = #ids > OWNERS_MAX or is_retained and old and old:sub(1, 1) == ' '
+    local list = (has_others and ' ' or '') .. table.concat(ids, '', 1, math.min(#ids, OWNERS_MAX))
     call('HSET', jobset.topic.base .. ':sets:steps', 'o' .. jobset.name, list)
     jobsets().touch(jobset, #list - #(old or ''))
 end

@@ -8,7 +8,8 @@
 --                     `w` and the incarnation -> the name, while a step is unacked;
 --                     `o` and the name -> the list of owners.lua, while the set is retained
 --   :sets:rows:<n>    incarnation and ordinal -> ending, index, message ID, last attempt, and the
---                     result or reason
+--                     result or reason; the same field of a run's first row and `h` -> the run's
+--                     hashes, from format 11 on
 --   :sets:keys:<n>    of the open set with that incarnation: a member's key -> its ordinal
 --   :sets:keyed       the incarnations that have such keys
 --   :sets:unfinished  the sorted names of the sets that are not complete, or have dead jobs
@@ -31,10 +32,11 @@ function jobsets()
     local STEP_WAIT_MS = 30 * 86400000           -- RK_JOBSET_STEP_WAIT_MS
     local SHELVES = {false, ':sets:unfinished', ':sets:spare', ':sets:shrunk'}
     local BUCKETS, RUN = 32, 256 -- that many consecutive rows share a bucket
+    local HASH_SIZE = 8
     local sets = {OPEN = OPEN, RUNNING = RUNNING, COMPLETE = COMPLETE, CANCELLED = CANCELLED,
         PENDING = PENDING, DEAD = DEAD, REMOVED = REMOVED, COUNTERS = COUNTERS, FIELDS = FIELDS,
         MORE = MORE, HEADER = HEADER, BUCKETS = BUCKETS, SET_BYTES = 640, ROW_BYTES = 112,
-        KEY_BYTES = 72}
+        KEY_BYTES = 72, HASH_SIZE = HASH_SIZE}
     jobsets = function() return sets end
 
     -- --- records
@@ -198,6 +200,38 @@ function jobsets()
             fields[#fields + 1] = struct.pack('<dI4', incarnation, ordinal)
         end
         return row_place(topic, incarnation, first), fields
+    end
+
+    -- The key and field for the hashes of a row's run.
+    local function hashes_place(jobset, ordinal)
+        local key, field = row_place(jobset.topic, jobset.incarnation, ordinal - ordinal % RUN)
+        return key, field .. 'h'
+    end
+
+    -- Stores the hashes of the newest rows. Earlier rows without one get zeros.
+    function sets.hashes_append(jobset, hashes)
+        local first, at = jobset.total - #hashes, 1
+        while at <= #hashes do
+            local key, field = hashes_place(jobset, first)
+            local count = math.min(RUN - first % RUN, #hashes - at + 1)
+            local stored = first % RUN > 0 and call('HGET', key, field) or ''
+            call('HSET', key, field, stored .. ('\0'):rep(first % RUN * HASH_SIZE - #stored) ..
+                table.concat(hashes, '', at, at + count - 1))
+            first, at = first + count, at + count
+        end
+        sets.touch(jobset, #hashes * HASH_SIZE)
+    end
+
+    -- The hashes of the rows from `first` on that are before `stop`, as one string.
+    function sets.hashes_load(jobset, first, stop)
+        local runs = {}
+        while first < stop do
+            local start = first - first % RUN
+            runs[#runs + 1] = (call('HGET', hashes_place(jobset, first)) or '')
+                :sub((first - start) * HASH_SIZE + 1, (stop - start) * HASH_SIZE)
+            first = start + RUN
+        end
+        return table.concat(runs)
     end
 
     function sets.row_load(jobset, ordinal)

@@ -31,10 +31,11 @@ function tasks()
         end)
     end
 
-    -- Deletes the rows of a deleted set. An earlier task may still need them.
+    -- Deletes the rows and hashes of a deleted set. An earlier task may still need them.
     function steps.free(topic, state, is_first)
-        return is_first and
-            each_run(topic, state, function(key, fields) call('HDEL', key, unpack(fields)) end)
+        return is_first and each_run(topic, state, function(key, fields)
+            call('HDEL', key, fields[1] .. 'h', unpack(fields))
+        end)
     end
 
     -- Ends the jobs of purged messages, whose keys were renamed to start with state.base.

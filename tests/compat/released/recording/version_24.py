@@ -22,6 +22,19 @@ def counters(store: Any, at: str) -> None:
         store.later(cache, "cache.add", {"value": 42}, cache=cache, key="logins", delta=1)
 
 
+def set_hashes(store: Any, at: str) -> None:
+    """The first job has no hash."""
+    topic, hashes = at + "hashed", ["0123456789abcdef", "ff00000000000000"]
+    store("jobset.open", topic=topic, name="s")
+    store("queue.publish", topic=topic, jobset="s", data=0)
+    store("queue.publish", topic=topic, jobset="s", messages=[{"data": 1}, {"data": 2}],
+          jobset_hashes=hashes)
+    store("jobset.seal", topic=topic, name="s")
+    store.later(at + "a set has its hashes", "jobset.hashes", {"hashes": hashes}, topic=topic,
+                name="s")
+
+
 def store_all(store: Any, at: str) -> None:
     slow_limiter(store, at)
     counters(store, at)
+    set_hashes(store, at)

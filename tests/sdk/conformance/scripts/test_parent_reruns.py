@@ -1,4 +1,4 @@
-"""The first requests of a `submit` in a handler whose job has run before."""
+"""The first requests of a `submit` in a handler, whose job may have run before."""
 
 import pytest
 from harness.conformance.scripts.worker import Worker
@@ -27,16 +27,14 @@ def opens_and_completes(script):
     script.stops()
 
 
-@pytest.mark.parametrize("is_own, attempt, failures", [(True, 1, 0), (True, 2, 1), (False, 2, 0)],
-                         ids=["first_run", "retry", "shared_name"])
-def test_only_a_rerun_reads_its_own_set_first(sdk, is_own, attempt, failures):
-    script, _ = submitting(sdk, is_own, attempt=attempt, failures=failures)
+def test_a_set_with_another_name_is_not_read_first(sdk):
+    script, _ = submitting(sdk, is_own=False, attempt=2, failures=0)
     opens_and_completes(script)
 
 
 @pytest.mark.parametrize("state", ["not_found", "forbidden", "open"])
-def test_a_rerun_submits_a_set_that_is_not_sealed(sdk, state):
-    script, key = submitting(sdk, attempt=2, failures=0)
+def test_a_job_submits_its_set_unless_that_is_sealed(sdk, state):
+    script, key = submitting(sdk)
     info = script.expect("jobset.info")
     if state == "open":
         sdk.admin("jobset.open", **key)

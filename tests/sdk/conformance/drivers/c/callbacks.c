@@ -71,6 +71,26 @@ static void wait_for_job(struct command *command, const rukun_work *work, json_t
     rukun_list_free(list);
 }
 
+/* Only the submits of a `wait_for_set`. */
+static rukun_status submit_sets(const rukun_work *work, json_t *fields, rukun_error *err)
+{
+    const struct command all = {.request = fields};
+    const json_t *submits = field_of(&all, "submit");
+    rukun_status status = RUKUN_OK;
+    for (size_t i = 0; status == RUKUN_OK && i < json_array_size(submits); i++) {
+        const struct command own = {.request = json_array_get(submits, i)};
+        size_t count = number_of(&own, "count", 0);
+        rukun_message *jobs = calloc(count + 1, sizeof(*jobs));
+        if (jobs == NULL) die("out of memory", "submit");
+        for (size_t at = 0; at < count; at++)
+            jobs[at] = (rukun_message){"null", 4, RUKUN_JSON};
+        status = rukun_jobset_submit(work->client, text_of(&all, "topic"),
+                                     text_of(&own, "name"), jobs, count, NULL, NULL, err);
+        free(jobs);
+    }
+    return status;
+}
+
 static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
 {
     struct command *command = context;
@@ -88,6 +108,8 @@ static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
                                   number_of(&resume, "snooze_ms", 0), err);
     if (field_of(&resume, "publish") != NULL)
         return ack_with_follow_ups(work, &resume, err);
+    if (field_of(&resume, "wait_for_set") != NULL)
+        return submit_sets(work, field_of(&resume, "wait_for_set"), err);
     if (field_of(&resume, "wait_for") != NULL)
         wait_for_job(command, work, field_of(&resume, "wait_for"));
     return RUKUN_OK;

@@ -172,6 +172,13 @@ operations["queue.run"] = function(command)
         local busy_until = os.clock() + seconds(resume.busy_ms, 0)
         repeat until os.clock() >= busy_until
         if resume.wait_for then wait_for_job(command, job, resume.wait_for) end
+        for _, own in ipairs(resume.wait_for_set and resume.wait_for_set.submit or {}) do
+            local items = {}
+            for i = 1, own.count do items[i] = require("rukun.json").null end
+            local set = job.client:queue(resume.wait_for_set.topic):jobset(own.name)
+            local info, why = set:submit(items)
+            if not info then return nil, why end
+        end
         if resume.fail then return nil, resume.fail end
         if resume.crash then error({}) end
         if resume.snooze_ms then job:snooze(seconds(resume.snooze_ms)) end
