@@ -16,7 +16,8 @@ FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "s
 # The interface of the state machine, and the subdirectories that each subdirectory uses.
 STATE = {f"core/state/{name}" for name in (
     "backlog.h", "calendar.h", "command.h", "contents.h", "definitions.h", "error_texts.def",
-    "error_texts.h", "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h", "resources.h",
+    "error_texts.h", "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h",
+    "record_sizes.h", "resources.h",
     "routes.h", "schedules.h", "search.h", "tokens.h", "defrag.h", "durations.h", "limiters.h")}
 STATE_USES = {
     "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
