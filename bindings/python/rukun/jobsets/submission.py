@@ -78,7 +78,8 @@ class Submission:
 
     def _read_hashes(self, added: int) -> Steps[bool]:
         """Returns whether the set has one for each of its creator's jobs."""
-        count, cursor = 0, {}
+        count = 0
+        cursor: Fields = {}
         while True:
             page = yield "jobset.hashes", self._key | cursor
             self._hashes.update(page["hashes"])
