@@ -74,6 +74,8 @@ VALUES = {
 #: All requests of these verbs share one scenario.
 READS = {"check", "find", "finished", "hashes", "history", "info", "job", "list", "outbox", "peek",
          "results", "stats", "subscriptions", "table", "tenants", "top", "watch"}
+#: The one excuse that a run may not need, because a sample can fall into its scenario.
+BEFORE_A_SAMPLE = ("queue.history cache.history", "topic cache", "", "it has no sample yet")
 #: Operations, fields, a condition on the other fields of the request, and why those fields can
 #: have no visible effect. In a condition, `a b` means that one of them is there, and `!a` that it
 #: is not.
@@ -86,7 +88,7 @@ EXCUSES = [
     ("lock.acquire", "max_hold_ms lock_delay_ms priority", "", "expiry and deadlocks"),
     ("lock.top", "limit stuck_ms", "", "it lists contended locks"),
     ("queue.outbox", "limit after", "", "it lists stalled copies"),
-    ("queue.history cache.history", "topic cache", "", "it has a sample every few seconds"),
+    BEFORE_A_SAMPLE,
     ("queue.publish", "ttl_ms", "data", "expiry"),
     ("queue.ack queue.extend", "if_in_flight", "", "an expired visibility timeout"),
     ("queue.return", "snooze", "delay_ms", "it applies when the message is due"),
@@ -197,7 +199,7 @@ def test_every_field_has_an_effect_or_is_rejected(results):
     assert [f"{engine}: {operation} ignores {name} beside {' '.join(sorted(others))}"
             for engine, operation, name, others in ignored
             if excuse_for(operation, name, others) is None] == []
-    used = {excuse_for(*trial) for _, *trial in ignored}
+    used = {BEFORE_A_SAMPLE, *(excuse_for(*trial) for _, *trial in ignored)}
     assert [excuse for excuse in EXCUSES if excuse not in used] == []
 
 
