@@ -48,4 +48,5 @@ def test_a_cut_off_leader_serves_only_reads_that_allow_stale_values(cluster):
         wait_until(lambda: read(position=position) == "unavailable", what="the lease's end")
         assert read(position=position, consistency="position") == 1
         assert read(consistency="position") == "unavailable"
-    assert leader.post("/cache/get", {"key": "k"}, headers={"Rukun-Position": position})["value"] == 1
+    headers = {"Rukun-Position": position}
+    assert leader.post("/cache/get", {"key": "k"}, headers=headers)["value"] == 1

@@ -180,7 +180,8 @@ def test_a_migration_that_meets_a_restart_says_so(tapped, tmp_path):
     fill_cache(redis, 1000)
     tap.before = Restarter(redis, 3)
     done = subprocess.run(
-        [RUKUND.parent / "rukund", "migrate", tap.url(), "--drop-definitions", "--to", tmp_path / "out"],
+        [RUKUND.parent / "rukund", "migrate", tap.url(), "--drop-definitions", "--to",
+         tmp_path / "out"],
         capture_output=True,
         text=True,
         timeout=60 * SLOW,

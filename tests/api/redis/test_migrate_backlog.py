@@ -18,7 +18,8 @@ def test_messages_on_disk_go_to_redis_and_back(redis, tmp_path):
         rukun("snapshot", "save", saved, cluster=old)
     assert json.loads(rukun("migrate", saved, "--to", url_of(redis), "-o", "json"))[
         "messages"] == sum(map(len, data.ids.values()))
-    assert "2000 messages" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", back, "--dry-run")
+    assert "2000 messages" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", back,
+                                    "--dry-run")
     rukun("migrate", url_of(redis), "--drop-definitions", "--to", back, "--groups", "2")
     groups = json.loads(rukun("snapshot", "verify", back, "-o", "json"))["groups"]
     assert sum(group["bytes"] for group in groups) < 10e6  # the rest is in segments

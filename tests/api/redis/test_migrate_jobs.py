@@ -155,7 +155,8 @@ def test_routes_stay_behind_without_their_definitions(saved, tmp_path):
                                          saved[0], code=1)
         assert "--drop-definitions" in rukun("migrate", saved[0], "--to", url, code=2)
         assert "--definitions FILE" in rukun("migrate", url, "--to", tmp_path / "f", code=2)
-        left = rukun("migrate", saved[0], "--to", url, "--drop-definitions").split("not migrated:")[1]
+        left = rukun("migrate", saved[0], "--to", url, "--drop-definitions")
+        left = left.split("not migrated:")[1]
         assert "2 routes of topics" in left and "--definitions" in left
         with start(tmp_path, url=url) as nodes:
             ok(nodes["n1"], "/queue/publish", topic=SOURCE, data=1, headers={"kind": "a"})

@@ -138,7 +138,7 @@ def test_migrating_in_both_directions_and_rolling_back(start, tmp_path):
 
             sent = observer.highest["SQS"]
             rukun("recover", node.data, "--to", tmp_path / f"{prefix}recovered", program=RUKUND)
-            report = json.loads(rukun("migrate", url_of(redis, prefix), "--drop-definitions", "--to",
+            report = json.loads(rukun("migrate", url_of(redis, prefix), "--to",
                                       tmp_path / f"{prefix}back", "--definitions",
                                       tmp_path / f"{prefix}recovered", "-o", "json"))
             node = start(tmp_path / f"{prefix}back",

@@ -206,7 +206,8 @@ def test_migration_to_redis_and_back(saved, tmp_path):
 @pytest.mark.slow
 def test_create_queue_adopts_a_topic_that_migrated_without_definitions(saved, tmp_path):
     with Redis() as redis:
-        assert "SQS queues" in rukun("migrate", saved[0], "--to", url_of(redis), "--drop-definitions")
+        assert "SQS queues" in rukun("migrate", saved[0], "--to", url_of(redis),
+                                     "--drop-definitions")
         with start(tmp_path, url=url_of(redis)) as nodes:
             with Client(nodes.wait_ready()["n1"].sqs) as sqs:
                 assert sqs.error("GetQueueUrl", QueueName="jobs").code == MISSING

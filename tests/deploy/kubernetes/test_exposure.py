@@ -58,7 +58,8 @@ def test_plaintext_is_a_choice(template, values):
 def test_browsers_may_use_the_hosts_of_the_routes(render):
     values = {"settings": {"allowed-hosts": "own.test"},
               "ingress": {"enabled": True, "hosts": [{"host": "a.test"}]},
-              "httpRoute": {"enabled": True, "hostnames": ["b.test"], "parentRefs": [{"name": "g"}]}}
+              "httpRoute": {"enabled": True, "hostnames": ["b.test"],
+                            "parentRefs": [{"name": "g"}]}}
     allowed = {"name": "RUKUND_ALLOWED_HOSTS", "value": "own.test,a.test,b.test"}
     assert allowed in container(render(values))["env"]
 

@@ -195,7 +195,8 @@ def test_a_migration_waits_for_the_sweep(tmp_path: pathlib.Path) -> None:
             redis.clear(rpc, cache="c")
         redis.nodes["n1"].stop()
         redis.allow_sweeps()
-        assert TASKS in rukun("migrate", redis.store.url(), "--drop-definitions", "--to", tmp_path / "backup", code=1)
+        assert TASKS in rukun("migrate", redis.store.url(), "--drop-definitions", "--to",
+                              tmp_path / "backup", code=1)
 
 
 def test_the_first_put_under_a_quota_waits_for_no_scan() -> None:

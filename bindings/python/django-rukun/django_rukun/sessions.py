@@ -36,8 +36,8 @@ def decides_session(method: str, key: object) -> bool:
 def read(store: Store, name: str) -> Any:
     """A visitor's next request can reach another process, which must see the login or logout.
 
-    Django takes an error for a missing session, and deletes the cookie. With `stale_reads`, a node's
-    own copy therefore serves while there is no quorum. Both reads share one deadline."""
+    Django takes an error for a missing session, and deletes the cookie. With `stale_reads`, a
+    node's own copy therefore serves while there is no quorum. Both reads share one deadline."""
     options = store.cache._client._options
     if not options["stale_reads"]:
         return store.get(name, True)

@@ -341,8 +341,8 @@ uint32_t rk_limiters_other_periods(bool *has_own, const struct rk_limiters *limi
     uint32_t count = 0;
     memcpy(key.bytes, take->name.data, take->name.size);
     *has_own = false;
-    for (uint8_t place = 0; place < RK_LIMIT_PERIODS_MAX; place++) {
-        key.bytes[take->name.size] = place;
+    for (int place = 0; place < RK_LIMIT_PERIODS_MAX; place++) {
+        key.bytes[take->name.size] = (uint8_t)place;
         struct rk_map_node *node =
             rk_map_find(&limiters->by_name, rk_slice_of(key.bytes, key.size));
         if (node == NULL) continue;
