@@ -241,6 +241,8 @@ def check_back(redis, folder):
     with restored(folder / "new", backup) as new:
         assert content(new["n1"]) == shown
         check_rules(new["n2"], delivery)
+        assert new["n3"].post("/lock/acquire", {"resource": "r", "owner": "p"})["code"] == "held"
+        ok(new["n3"], "/lock/break", resource="r")
         assert ok(new["n3"], "/lock/acquire", resource="r", owner="p")["fence"] > fence
         assert new["n1"].post("/lock/acquire", {"resource": "job", "owner": "p",
                                                 "wait_ms": 0})["code"] == "held"

@@ -172,10 +172,10 @@ def test_every_setting_survives_a_backup(saved, tmp_path):
 @pytest.mark.full
 def test_a_setting_that_is_not_stored_migrates_as_its_default(saved, tmp_path):
     with Redis() as redis:
-        migrate(saved[0], "--to", url_of(redis))
+        migrate(saved[0], "--to", url_of(redis), "--drop-definitions")
         [key] = redis("KEYS", "*q:{settings}:info")
         assert redis("HDEL", key, "retry_ms") == 1
-        migrate(url_of(redis), "--to", tmp_path / "back")
+        migrate(url_of(redis), "--to", tmp_path / "back", "--drop-definitions")
     with start(tmp_path / "embedded", tmp_path / "back") as nodes:
         assert info(nodes["n1"], "settings").items() >= {
             **every_setting(), "retry_ms": 1000}.items()
