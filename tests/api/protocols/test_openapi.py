@@ -365,6 +365,8 @@ def consume_without_json_form(api):
     api.call("queue.publish", {"topic": topic, "data": [b"no JSON form"]}, MSGPACK)
     assert api.call("queue.peek", {"topic": topic})["messages"][0]["encoding"] == "msgpack"
     assert api.call("queue.consume", {"topic": topic}).data == {"message": None}
+    api.call("cache.put", {"key": topic, "value": [b""]}, MSGPACK)
+    assert api.call("cache.get", {"keys": [topic]})["entries"][0]["encoding"] == "msgpack"
     key = {"topic": next(api.names), "name": "a"}
     api.do("queue.configure", topic=key["topic"], keep_ms=LONG_MS)
     api.do("jobset.open", **key)

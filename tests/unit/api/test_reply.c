@@ -274,33 +274,20 @@ static void test_what_cannot_be_converted(void **state)
     struct rk_value nan = {TEXT("\x81\xa1"
                                 "a\x91\xcb\x7f\xf8\0\0\0\0\0\0"),
                            RK_ENCODING_MSGPACK};
-    struct rk_entry_out entries[] = {
-        {.key = TEXT("k1"), .found = true, .value = {TEXT("1"), RK_ENCODING_JSON}},
-        {.key = TEXT("k2"), .found = true, .value = nan}};
-    const struct {
-        struct rk_reply reply;
-        const char *field;
-    } cases[] = {
-        {{.op = RK_OP_CACHE_GET, .found = true, .value = nan}, "value.a[0]"},
-        {{.op = RK_OP_CACHE_GET, .is_bulk = true, .entries = entries, .entry_count = 2},
-         "entries[1].value.a[0]"},
-    };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct rk_buf buf;
-        rk_buf_init(&buf);
-        rk_buf_append_string(&buf, "before");
-        assert_int_equal(rk_reply_to_json(&buf, &cases[i].reply, *state), RK_ECONVERT);
-        struct rk_reply back;
-        struct rk_slice body = rk_slice_of(buf.data + 6, buf.size - 6);
-        assert_int_equal(rk_reply_from_json(&back, RK_OP_CACHE_GET, true, body, *state),
-                         RK_OK);
-        assert_int_equal(back.status, RK_ECONVERT);
-        assert_true(rk_slice_is_equal(back.field, rk_slice_of_string(cases[i].field)));
-        assert_non_null(strstr(back.text, "JSON cannot represent NaN or infinity"));
-        assert_memory_equal(buf.data, "before", 6);
-        rk_buf_fini(&buf);
-        (void)sample_reply_msgpack(&cases[i].reply, *state);
-    }
+    const struct rk_reply reply = {.op = RK_OP_CACHE_GET, .found = true, .value = nan};
+    struct rk_buf buf;
+    rk_buf_init(&buf);
+    rk_buf_append_string(&buf, "before");
+    assert_int_equal(rk_reply_to_json(&buf, &reply, *state), RK_ECONVERT);
+    struct rk_reply back;
+    struct rk_slice body = rk_slice_of(buf.data + 6, buf.size - 6);
+    assert_int_equal(rk_reply_from_json(&back, RK_OP_CACHE_GET, true, body, *state), RK_OK);
+    assert_int_equal(back.status, RK_ECONVERT);
+    assert_true(rk_slice_is_equal(back.field, RK_SLICE_LITERAL("value.a[0]")));
+    assert_non_null(strstr(back.text, "JSON cannot represent NaN or infinity"));
+    assert_memory_equal(buf.data, "before", 6);
+    rk_buf_fini(&buf);
+    (void)sample_reply_msgpack(&reply, *state);
 }
 
 static void test_no_memory(void **state)
