@@ -328,7 +328,7 @@ static void test_a_keepalive_lists_the_locks_during_a_stall(void **state)
     assert_int_equal(reply->results[1].version, kept);
     assert_int_equal(reply->results[2].version, reply->fence);
 
-    /* The next leader does not know the first token, which the client may still use. */
+    /* The next leader does not know the first token, and lists the current ones. */
     store->is_away = false;
     (void)granted(0, TAKE("stored", "y"));
     kill_leader();
@@ -339,7 +339,8 @@ static void test_a_keepalive_lists_the_locks_during_a_stall(void **state)
                        cluster_request(cluster, RK_OP_LOCK_ACQUIRE, TAKE("stalled", "y")));
     cluster_run(cluster, 400);
     reply = cluster_ask(cluster, at, RK_OP_SESSION_KEEPALIVE, keepalive);
-    assert_true(reply->ok && reply->fence == 0);
+    assert_true(reply->ok && reply->fence > kept);
+    assert_int_equal(reply->result_count, 2);
 }
 
 /* Its node tells the client so, and gives back what it never heard of. */
