@@ -11,6 +11,7 @@ enum {
     RESPONSIVE_LAG_S = 1, /* a replica acknowledges once per second */
     SILENCE_MS = 5000,
     STOCK_NODE_TIMEOUT_MS = 15000,
+    STOCK_DOWN_AFTER_MS = 30000,
     /* The master's `lag` is in whole seconds, and Redis starts its own timeout later. */
     NODE_TIMEOUT_MARGIN_MS = 2000,
     LINE_SIZE = RK_REDIS_HOST_MAX + 128,
@@ -86,8 +87,8 @@ static void note_online(struct rk_redis_link *master, const struct report *repor
     if (at == replicas->counted_count) {
         /* A master keeps listing a frozen replica that no longer counts. */
         if (at == REPLICAS_MAX || (has_sentinels(master) && !is_responsive)) return;
-        replicas->counted[replicas->counted_count++] =
-            (struct rk_redis_replica){.id = report->id};
+        replicas->counted[replicas->counted_count++] = (struct rk_redis_replica){
+            .id = report->id, .down_after_ms = STOCK_DOWN_AFTER_MS};
     }
     struct rk_redis_replica *replica = &replicas->counted[at];
     replica->heard_us =
@@ -148,17 +149,23 @@ static bool is_linked_to(const struct redisReply *listed,
            number_of(rk_redis_field(listed, "master-port")) == master->port;
 }
 
-/* A Sentinel cannot promote a replica that it does not know, but it may be about to
- * discover it. */
-static bool votes_out(const struct redisReply *list, const struct rk_redis_replica *replica)
+/* A Sentinel reports no down time for a replica that has not linked since its start, and
+ * omits one with `replica-announced no`, although it can promote both. The master's last
+ * contact stands in for that time. */
+static bool votes_out(const struct redisReply *list, struct rk_redis_replica *replica)
 {
     for (size_t i = 0; i < list->elements; i++) {
         const struct redisReply *listed = list->element[i];
-        if (replica->id == rk_hash_seeded(rk_redis_field(listed, "ip"),
+        if (replica->id != rk_hash_seeded(rk_redis_field(listed, "ip"),
                                           number_of(rk_redis_field(listed, "port"))))
-            return has_given_up(listed);
+            continue;
+        replica->down_after_ms =
+            number_of(rk_redis_field(listed, "down-after-milliseconds"));
+        struct rk_slice down_time = rk_redis_field(listed, "master-link-down-time");
+        if (has_given_up(listed)) return true;
+        if (down_time.size == 0 || down_time.data[0] != '-') return false;
     }
-    return rk_redis_now() - replica->heard_us >= (uint64_t)SILENCE_MS * 1000;
+    return rk_redis_now() - replica->heard_us >= replica->down_after_ms * 1000;
 }
 
 static void vote(struct rk_redis_replica *replica, uint64_t voter, bool is_out)
@@ -193,8 +200,8 @@ void rk_redis_replicas_read_sentinel(struct rk_redis_link *sentinel,
         replicas->linked_count += is_linked_to(reply->element[i], master);
     for (uint32_t i = replicas->counted_count; i > 0; i--) {
         struct rk_redis_replica *replica = &replicas->counted[i - 1];
-        vote(replica, voter_of(sentinel),
-             !replica->is_responsive && votes_out(reply, replica));
+        bool is_out = votes_out(reply, replica);
+        vote(replica, voter_of(sentinel), is_out && !replica->is_responsive);
         if (replica->voter_count > sentinel_total / 2) uncount(replicas, i - 1);
     }
 }

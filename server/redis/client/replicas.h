@@ -21,9 +21,10 @@ struct rk_redis_link;
 enum { REPLICAS_MAX = 32, REPLICA_VOTES_MAX = RK_REDIS_ADDRESSES_MAX + 1 };
 
 struct rk_redis_replica {
-    uint64_t id;        /* a hash of the address that the master reports */
-    uint64_t heard_us;  /* when the master last heard from it */
-    bool is_responsive; /* in the master's last report */
+    uint64_t id;            /* a hash of the address that the master reports */
+    uint64_t heard_us;      /* when the master last heard from it */
+    uint64_t down_after_ms; /* of the Sentinel that listed it last */
+    bool is_responsive;     /* in the master's last report */
     /* The Sentinels that have given up on it since it last responded, oldest first. */
     uint64_t voters[REPLICA_VOTES_MAX];
     uint32_t voter_count;

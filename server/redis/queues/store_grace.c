@@ -89,11 +89,11 @@ static void beat_heard(void *context, const struct rk_redis_result *result)
                      "outage detected; visibility timeouts are suspended until %d s after "
                      "it ends",
                      GRACE_MS / 1000);
-    if (rk_redis_is_cluster(store->redis) &&
-        rk_answer_number(reply, RK_BEAT_OUT_IS_FOREIGN) != 0) {
+    bool is_foreign = rk_answer_number(reply, RK_BEAT_OUT_IS_FOREIGN) != 0;
+    if (is_foreign) rk_store_forget(store); /* no cache request would notice a loss */
+    if (is_foreign && rk_redis_is_cluster(store->redis)) {
         /* The master is new or has lost its data, which may include the topic index. */
         store->are_copies_stale = true;
-        rk_store_forget(store);
         rk_scan_want(store);
     }
     /* A slow connection delays the requests as much as the heartbeat. */

@@ -109,6 +109,15 @@ def test_the_address_leads_to_another_empty_redis() -> None:
         assert stored(node) == ORDERS
 
 
+def test_caches_alone_notice_an_emptied_redis() -> None:
+    with Redis(aof=True) as redis, nodes_on(redis.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        addition = {"key": "invoice", "delta": 1, "deadline_ms": 200}
+        assert node.post("/cache/add", addition).status == 200
+        redis("FLUSHALL")
+        wait_until(lambda: node.post("/cache/add", addition).status != 200, 5, "a rejection")
+
+
 def test_a_node_that_joins_claims_no_empty_redis() -> None:
     with Redis(aof=True) as redis, nodes_on(redis.url()) as nodes:
         nodes.wait_ready()

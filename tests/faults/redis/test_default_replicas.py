@@ -58,6 +58,27 @@ def test_the_sentinels_decide_when_a_replica_stops_counting(fault: str, repair: 
         await_count(node, 2)
 
 
+def test_a_restarted_replica_that_cannot_link_stops_counting() -> None:
+    with Sentinels(aof=True, down_after_ms=4000) as group, nodes_on(group.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        await_count(node, 2)
+        group.data[0]("ACL", "SETUSER", "default", "-psync", "-sync")
+        group.data[1].restart()
+        assert publish(node, 1, deadline_ms=20_000).status == 200
+        await_count(node, 1)
+
+
+def test_a_replica_that_the_sentinels_omit_still_counts() -> None:
+    with Sentinels(aof=True, down_after_ms=600_000) as group, nodes_on(group.url()) as nodes:
+        node = nodes.wait_ready()["n1"]
+        await_count(node, 2)
+        group.data[1]("CONFIG", "SET", "replica-announced", "no")
+        wait_until(lambda: all(len(sentinel("SENTINEL", "REPLICAS", group.name)) == 1
+                               for sentinel in group.sentinels), 30, "an omitted replica")
+        group.data[1].pause()
+        assert publish(node, 1, deadline_ms=9000).status != 200
+
+
 def test_the_sentinel_user_needs_to_list_replicas() -> None:
     with Sentinels(aof=True) as group:
         for sentinel in group.sentinels:
