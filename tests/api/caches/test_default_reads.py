@@ -1,6 +1,7 @@
 """Which cache reads a node serves without a quorum. The simulator covers leader changes."""
 
 import pytest
+import rukun
 
 from harness.rukun_cluster import RpcError, wait_until
 
@@ -50,3 +51,16 @@ def test_a_cut_off_leader_serves_only_reads_that_allow_stale_values(cluster):
         assert read(consistency="position") == "unavailable"
     headers = {"Rukun-Position": position}
     assert leader.post("/cache/get", {"key": "k"}, headers=headers)["value"] == 1
+
+
+def test_librukun_sends_a_stale_read_to_a_surviving_follower(cluster):
+    leader = cluster.leader(1)
+    survivor = next(node for node in cluster if node is not leader)
+    with rukun.Client([node.rpc for node in cluster], stale_reads=True, deadline=5) as client:
+        client.cache().put("k", 1)
+        local = {"key": "k", "consistency": "local"}
+        wait_until(lambda: survivor.post("/cache/get", local).data.get("found"))
+        for node in cluster:
+            if node is not survivor:
+                node.kill()
+        assert client.cache().get("k") == 1
