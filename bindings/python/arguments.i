@@ -19,6 +19,14 @@ static const char *text_take(PyObject *object, const char *name)
     return text;
 }
 
+/* A setting such as "false" would count as true. */
+static int flag_take(PyObject *object, const char *name)
+{
+    if (!PyUnicode_Check(object)) return PyObject_IsTrue(object) > 0;
+    PyErr_Format(PyExc_TypeError, "%s: expected bool, got str", name);
+    return 0;
+}
+
 static void uint64_take(PyObject *object, const char *name, uint64_t max, uint64_t *out)
 {
     if (!PyLong_Check(object)) {
@@ -118,9 +126,9 @@ static void option_take(PyObject *object, const struct option *option, void *opt
         *(uint32_t *)at = (uint32_t)number;
         break;
     case OPTION_INT: *(int *)at = int_take(object, option->name); break;
-    case OPTION_BOOLEAN: *(int *)at = PyObject_IsTrue(object); break;
+    case OPTION_BOOLEAN: *(int *)at = flag_take(object, option->name); break;
     case OPTION_MODE:
-        *(rukun_mode *)at = PyObject_IsTrue(object) > 0 ? RUKUN_SHARED : RUKUN_EXCLUSIVE;
+        *(rukun_mode *)at = flag_take(object, option->name) ? RUKUN_SHARED : RUKUN_EXCLUSIVE;
         break;
     case OPTION_LOST:
         *(lost_function *)at = PyObject_IsTrue(object) > 0 ? loss_note : NULL;

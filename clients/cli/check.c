@@ -31,6 +31,15 @@ static bool may_be_bytes(const struct cli_command *command, int index)
            rk_slice_is_equal(name, RK_SLICE_LITERAL("[VALUE]"));
 }
 
+/* librukun would take these values for "not given", as from an unset shell variable. */
+static const char *unset_value(const struct cli *cli, const char *name)
+{
+    if (CLI_HAS(cli, CACHE) && cli->cache[0] == '\0') return "--cache must not be empty";
+    bool is_setting = strstr(name, "configure") != NULL;
+    return CLI_HAS(cli, TTL_MS) && cli->ttl_ms == 0 && !is_setting ? "--ttl must be above 0"
+                                                                   : NULL;
+}
+
 int cli_check(const struct cli *cli, const struct cli_command *command)
 {
     char name[MANUAL_NAME_SIZE];
@@ -42,5 +51,9 @@ int cli_check(const struct cli *cli, const struct cli_command *command)
         fprintf(rk_stderr(), "rukun: argument %d of %s is not valid UTF-8\n", i + 1, name);
         return EXIT_USAGE;
     }
-    return cli_check_options(cli, command->options, name);
+    int code = cli_check_options(cli, command->options, name);
+    const char *problem = code == EXIT_DONE ? unset_value(cli, name) : NULL;
+    if (problem == NULL) return code;
+    fprintf(rk_stderr(), "rukun: %s; omit the option for the default\n", problem);
+    return EXIT_USAGE;
 }

@@ -23,7 +23,8 @@ struct rk_dns_lookup {
     rk_dns_done *done;
     void *context;
     struct addrinfo *found;
-    atomic_int error; /* of getaddrinfo; storing it publishes `found` */
+    int system_error; /* for EAI_SYSTEM */
+    atomic_int error; /* of getaddrinfo; storing it publishes the two above */
     uint16_t port;
     char host[];
 };
@@ -55,7 +56,9 @@ static void release(struct rk_dns_lookup *lookup)
 static void *run(void *context)
 {
     struct rk_dns_lookup *lookup = context;
-    lookup->error = resolve(&lookup->found, lookup->host, lookup->port, 0);
+    int error = resolve(&lookup->found, lookup->host, lookup->port, 0);
+    lookup->system_error = errno;
+    lookup->error = error;
     (void)eventfd_write(lookup->fd, 1);
     release(lookup);
     return NULL;
@@ -68,6 +71,8 @@ static void on_finished(evutil_socket_t fd, short what, void *context)
     (void)what;
     if (lookup->error == 0)
         lookup->done(lookup->context, lookup->found, NULL);
+    else if (lookup->error == EAI_SYSTEM)
+        lookup->done(lookup->context, NULL, strerror(lookup->system_error));
     else
         lookup->done(lookup->context, NULL, gai_strerror(lookup->error));
     rk_dns_cancel(lookup);

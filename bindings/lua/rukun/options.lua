@@ -82,6 +82,9 @@ end
 local positive = options.set("ttl", "soft_ttl", "fence", "lease", "max_hold", "visibility", "max",
                              "session_ttl", "deadline", "every", "per", "keep")
 
+-- A setting such as "false" would count as true.
+local flags = options.set("shared", "reentrant", "stale_reads", "if_absent", "keepalive", "near")
+
 --- Rejects unknown options, and numbers that would turn a safeguard off.
 function options.check(given, known)
     if given == nil then return {} end
@@ -91,6 +94,9 @@ function options.check(given, known)
         if positive[name] and (tonumber(value) or 0) <= 0 then
             error(string.format("%s: expected a number above 0, got %s; omit it for the default",
                                 name, tostring(value)), 3)
+        end
+        if flags[name] and type(value) == "string" then
+            error(name .. ": expected boolean, got string", 3)
         end
         if name == "if_version" and (tonumber(value) or -1) < 0 then
             error("if_version: expected a version, or 0 for no entry, got " .. tostring(value), 3)

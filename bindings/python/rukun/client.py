@@ -315,6 +315,8 @@ class Client:
         near: keep copies of what is read in this process, so that reading it again asks
             nobody; the nodes tell when they change. True, or `Near` with its bounds, which
             count the first time: all of a client share one near cache for a name."""
+        if not isinstance(name, str):
+            raise TypeError(f"name: expected str, got {type(name).__name__}")
         if not near:
             return Cache(self, name)
         if near is not True and not isinstance(near, Near):

@@ -59,6 +59,16 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
 
 
+def check_namesake(function: Callable[..., Any]) -> None:
+    """A loop at the top level defines functions with one title, and `key` hides their defaults."""
+    own, previous = inspect.unwrap(function), inspect.unwrap(_exposed(function))
+    if inspect.isfunction(own) and inspect.isfunction(previous) and previous is not own and \
+            previous.__code__ is own.__code__ and (own.__defaults__ or own.__kwdefaults__):
+        raise TypeError(
+            f"memoize: {own.__qualname__} is defined again with defaults, which key= hides; pass "
+            "a name= that includes all that the result depends on, such as the tenant")
+
+
 class Title:
     """The first part of a function's keys. It follows the function's captured variables when the
     enclosing code assigns to them, as a loop does."""

@@ -235,6 +235,12 @@ def test_options_that_need_another_are_rejected(recorder: Recorder, line: str, e
     assert_rejected(observe(recorder, line.split()), error)
 
 
+@pytest.mark.parametrize("line", ["cache put k 1 --ttl 0", "queue publish t 1 --ttl 0",
+                                  "cache get k --cache="])
+def test_a_value_that_would_mean_unset_is_rejected(recorder: Recorder, line: str) -> None:
+    assert_rejected(observe(recorder, line.split()), "omit the option")
+
+
 def test_paths_raw_values_and_commands_can_be_any_bytes(shell: Shell,
                                                         tmp_path: pathlib.Path) -> None:
     key, path = shell.name(), tmp_path / LATIN_1

@@ -149,6 +149,18 @@ def test_the_error_names_each_remedy(place: Any) -> None:
         place(rukun.Client(connect=False).cache().memoize(60), generated.Private(1))
 
 
+def test_a_key_cannot_hide_the_defaults_of_a_loop(tmp_path: Any, monkeypatch: Any) -> None:
+    (tmp_path / "tenant_loop.py").write_text(
+        "import rukun\n"
+        "for tenant in 'ab':\n"
+        "    @rukun.Client(connect=False).cache().memoize(60, key=lambda id: str(id))\n"
+        "    def invoice(id, tenant=tenant):\n"
+        "        return tenant\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(TypeError, match="defined again.*name="):
+        __import__("tenant_loop")
+
+
 def round_trip(value: Any) -> Any:
     serializer = generated.serializer()
     return serializer.decode(json.loads(json.dumps(serializer.encode(value))))

@@ -24,7 +24,7 @@ EXCEPTIONS = {
     """,
     "a true value asks for the default": "*.consume(keepalive)=wrong-type",
     "None means the default": """
-        *(priority)=null *.take(max)=null *.cache(name)=null *.acquire(wait)=null
+        *(priority)=null *.take(max)=null *.acquire(wait)=null
     """,
     "a listing without a prefix changes nothing": "*s(prefix)=*",
     "it acts in the client, in a situation that this call does not reach": """
@@ -41,6 +41,7 @@ BLOCKING_EXCEPTIONS = {
         Client.new(forward)=* Worker.new(shutdown_timeout)=zero Worker.new(shutdown_timeout)=null
     """,
     "the first response has a leader": "Election.observe(wait)=zero",
+    "it acts on cache reads": "Client.new(stale_reads)=wrong-type",
     "the first call connects": "Client.new(connect)=*",
 }
 ASYNCIO_EXCEPTIONS = {
@@ -284,3 +285,13 @@ def test_no_option_is_ignored(node: FakeNode, module: Any, exceptions: dict[str,
     finally:
         caller.close()
         loop.close()
+
+
+def test_a_string_is_no_flag_and_none_is_no_cache(node: FakeNode) -> None:
+    with pytest.raises(TypeError, match="stale_reads: expected bool"):
+        rukun.Client(node.address, stale_reads="false")
+    with rukun.Client(node.address) as client:
+        with pytest.raises(TypeError, match="shared: expected bool"):
+            client.lock("a", shared="false").acquire()
+        with pytest.raises(TypeError, match="name: expected str"):
+            client.cache(None)
