@@ -88,13 +88,11 @@ def test_over_http_it_is_one_answer_with_a_length(filled, accept):
         assert int(answer.headers["Content-Length"]) == len(answer.body)
 
 
-def test_a_value_without_such_a_form_refuses_the_whole(filled):
-    """The last of many values is found out before the first byte leaves."""
+def test_a_value_without_such_a_form_fails_no_other(filled):
     with filled["n1"].connect() as rpc:
         rpc.call("cache.put", key="odd", value=[b"\xff"])
-        answer = filled["n1"].post("/cache/get", {"keys": KEYS + ["odd"]}, timeout=30)
-        assert answer.status == 406 and answer.data["code"] == "not_acceptable"
-        assert answer.data["field"] == f"entries[{COUNT}].value[0]"
+        entries = filled["n1"].post("/cache/get", {"keys": KEYS + ["odd"]}, timeout=30)["entries"]
+        assert len(entries) == COUNT + 1 and entries[-1]["encoding"] == "msgpack"
         assert rpc.call("cache.get", keys=KEYS + ["odd"])["entries"][-1]["value"] == [b"\xff"]
 
 

@@ -23,5 +23,5 @@ def sources():
 
 def writer(connection, version):
     topics = Topics(connection, lua=pathlib.Path(sources().name, "server/redis/lua"))
-    topics.features, topics.fingerprint = FEATURES[version], ()
+    topics.features, topics.fingerprint, topics.jobset_hashes = FEATURES[version], (), ()
     return topics

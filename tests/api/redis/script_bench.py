@@ -102,6 +102,7 @@ class Topics:
     features = ""
     grace = ("", "", "")  # RK_ARG_VALID_UNTIL, RK_ARG_GRACE_MS and RK_ARG_GRACE_ID
     fingerprint = ("",)  # RK_ARG_FINGERPRINT, which the scripts of 0.7.0 do not have
+    jobset_hashes = ("",)  # RK_ENTER_JOBSET_HASHES, likewise
 
     def __init__(self, connection, has_clock=True, lua=LUA):
         self.redis = connection
@@ -137,7 +138,7 @@ class Topics:
 
     def later_args(self, objects_max):
         """The same for the row ENTER."""
-        return "", "", objects_max
+        return "", "", *self.jobset_hashes, objects_max
 
     def execute(self, keys, args):
         return self.evaluate(self.texts[self.SCRIPTS[args[0]]], keys, args)

@@ -67,11 +67,11 @@ def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
 
 @pytest.mark.full
 @pytest.mark.parametrize("op, last_name, position", [
-    ("publish", "RK_ARG_FINGERPRINT", 13), ("publish", "RK_ENTER_OBJECTS_MAX", 28),
-    ("publish", "RK_MSG_TENANT", 40), ("consume", "RK_CONSUME_NODE", 20),
+    ("publish", "RK_ARG_FINGERPRINT", 13), ("publish", "RK_ENTER_OBJECTS_MAX", 29),
+    ("publish", "RK_MSG_TENANT", 41), ("consume", "RK_CONSUME_NODE", 20),
     ("ack", "RK_SETTLE_VALUE", 21), ("deliver", "RK_ARG_FINGERPRINT", 13),
-    ("deliver", "RK_ENTER_OBJECTS_MAX", 28), ("deliver", "RK_MSG_TENANT", 40),
-    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 44)])
+    ("deliver", "RK_ENTER_OBJECTS_MAX", 29), ("deliver", "RK_MSG_TENANT", 41),
+    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 45)])
 def test_a_new_argument_takes_the_general_path_if_it_is_set(
         tmp_path: pathlib.Path, connection: Connection, op: str, last_name: str,
         position: int) -> None:

@@ -392,7 +392,8 @@ def test_lua_keeps_held_locks_and_separates_tasks(address, name):
 def test_a_shared_object_forgets_leases_that_nobody_releases(client, name):
     lock = client.semaphore(name, 1000, lease=0.1)
     for _ in range(300):
-        with contextlib.suppress(rukun.NotOwner):  # the lease expired before the response came
+        # The lease can expire before the response comes, by either clock.
+        with contextlib.suppress(rukun.NotOwner, rukun.LockLost):
             in_new_context(lock.acquire)
         if len(lock._grants.all()) % 50 == 0:
             wait_until(lambda: not any(grant.is_held for grant in lock._grants.all()), 20, "expiry")
