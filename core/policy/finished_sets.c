@@ -49,3 +49,8 @@ struct rk_set_eviction rk_set_eviction_of(const struct rk_set_shortage *shortage
     return (struct rk_set_eviction){rk_smaller(names != 0 ? names : results, wanted),
                                     names == 0};
 }
+
+bool rk_markers_are_full(uint64_t marker_bytes, uint64_t capacity)
+{
+    return capacity != 0 && marker_bytes > capacity / 4;
+}

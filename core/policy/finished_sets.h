@@ -32,4 +32,7 @@ struct rk_finished_sets rk_sets_kept(const struct rk_set_shortage *shortage);
 /* The next step to free `wanted` bytes. */
 struct rk_set_eviction rk_set_eviction_of(const struct rk_set_shortage *shortage,
                                           uint64_t wanted);
+/* Markers of evicted sets cannot be evicted. While they hold over a quarter of the
+ * capacity, new sets are rejected, which leaves another quarter for other writes. */
+bool rk_markers_are_full(uint64_t marker_bytes, uint64_t capacity);
 #endif

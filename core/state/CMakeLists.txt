@@ -34,7 +34,8 @@ rk_library(rk_state
         queues/operations/unreceived.c
         queues/outbox/outbox_queue.c queues/outbox/outbox_reads.c queues/outbox/queues_routes.c
         queues/tenants/flow.c queues/tenants/flow_read.c queues/tenants/flow_tenants.c
-        jobsets/life.c jobsets/members.c jobsets/reads.c jobsets/rows.c jobsets/table.c
+        jobsets/life.c jobsets/markers.c jobsets/members.c jobsets/reads.c jobsets/rows.c
+        jobsets/table.c
         jobsets/keys.c jobsets/owners.c jobsets/requests.c jobsets/retention.c jobsets/transfer.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
         caches/caches_index.c caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c

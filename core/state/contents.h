@@ -11,6 +11,9 @@
  * before. What was purged is not given. The status is the last one of take. */
 RK_MUST_CHECK enum rk_status rk_machine_contents(const struct rk_machine *machine,
                                                  rk_content_take *take, void *context);
+/* The number of markers of evicted job sets. They are not among the contents, because each
+ * engine has its own hash of a name. */
+uint64_t rk_machine_marker_count(const struct rk_machine *machine);
 /* The machine, a fresh one, is to hold contents as of that index and group time. */
 void rk_machine_fill_begin(struct rk_machine *machine, uint64_t index, uint64_t now_ms);
 /* Messages get higher numbers than `number` from now on. */

@@ -101,6 +101,8 @@ bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
 /* The logical bytes of the spare job sets with `retain`, and otherwise of the shrunk ones.
  */
 uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain);
+/* The logical bytes of the markers that reserve the names of evicted job sets. */
+uint64_t rk_machine_marker_bytes(const struct rk_machine *machine);
 /* With `retain` the oldest spare job sets shrink. Otherwise the oldest shrunk ones go. */
 bool rk_machine_evict_sets(struct rk_machine *machine, bool retain, uint64_t bytes,
                            struct rk_buf *out);

@@ -1120,10 +1120,11 @@ type JobsetSummary struct {
 //
 // Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in
 // `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
-// differ from the set's, and with `invalid` if the topic has subscriptions. A next step needs the
-// permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
-// `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`),
-// `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+// differ from the set's, and with `invalid` if the topic has subscriptions. It fails with `gone` if
+// a set of that name was evicted and its `keep_ms` has not ended. A next step needs the permission
+// `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`,
+// `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`,
+// `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
 //
 // Permission: `jobset.open`. Built-in roles: `admin`, `app`.
 type JobsetOpenRequest struct {

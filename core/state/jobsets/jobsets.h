@@ -22,6 +22,8 @@ enum {
     RK_ROW_HASH_BYTES = 8,
     RK_SET_VALUE_BYTES = 176,
     RK_SET_KEY_BYTES = 40, /* with its part of the index */
+    RK_MARKER_PAGE_BYTES = 208,
+    RK_MARKER_BYTES = 18, /* with the allocator's rounding */
 };
 
 /* The start of a page and of a large value. */
@@ -115,6 +117,7 @@ struct rk_jobsets {
     struct rk_names unfinished;
     struct rk_tree by_age, by_topic; /* the spare and the shrunk sets, oldest first */
     struct rk_shelved_sets shelved;
+    struct rk_tree markers; /* their pages, by topic and hash */
 };
 
 /* A row of a set. */
@@ -169,6 +172,23 @@ RK_MUST_CHECK enum rk_status rk_set_keys_forget(struct rk_machine *machine,
                                                 struct rk_jobset *set);
 /* Frees only the index. The pages are objects. */
 void rk_set_keys_free(struct rk_set_keys *keys);
+
+/* --- markers.c: the names of evicted sets, since machine version 24 */
+
+/* Reserves the name of a set that is about to be evicted, unless its keep_ms has ended. No
+ * drop of its topic may be in progress. */
+RK_MUST_CHECK enum rk_status rk_jobset_mark(struct rk_machine *machine,
+                                            const struct rk_jobset *set, uint64_t now);
+bool rk_jobset_is_marked(const struct rk_machine *machine, struct rk_slice topic_name,
+                         struct rk_slice name, uint64_t now);
+/* Removes the markers of a dropped topic within the entry's budget. */
+RK_MUST_CHECK enum rk_status rk_markers_sweep(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              const struct rk_topic *topic, bool *has_more);
+/* These take an object of the kind RK_OBJECT_SET_MARKERS. */
+struct rk_topic *rk_markers_topic(const struct rk_machine *machine,
+                                  const struct rk_object *page);
+uint32_t rk_markers_count(const struct rk_object *page);
 
 /* --- owners.c: the jobs that need a retained set, since machine version 22 */
 
@@ -339,5 +359,5 @@ RK_MUST_CHECK enum rk_status rk_jobset_claim_row(struct rk_machine *machine,
 extern const struct rk_set_hooks rk_jobset_hooks;
 extern const struct rk_op_handler rk_jobset_handlers[], rk_jobset_read_handlers[];
 extern const struct rk_object_class rk_jobset_classes[], rk_set_row_classes[],
-    rk_set_key_classes[];
+    rk_set_key_classes[], rk_set_marker_classes[];
 #endif

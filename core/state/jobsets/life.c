@@ -215,7 +215,7 @@ enum rk_status rk_jobsets_sweep(struct rk_machine *machine, struct rk_apply *app
     const struct rk_slice prefix = rk_jobset_key(key, rk_topic_name(topic), RK_SLICE_EMPTY);
     struct rk_slice after = RK_SLICE_EMPTY;
     struct rk_name_node *node;
-    enum rk_status status = RK_OK;
+    enum rk_status status = rk_markers_sweep(machine, apply, topic, has_more);
     while (status == RK_OK &&
            (node = rk_names_next(&machine->jobsets->names, prefix, after)) != NULL) {
         struct rk_jobset *set = RK_CONTAINER(node, struct rk_jobset, name_node);

@@ -93,6 +93,8 @@ static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *appl
         if (!rk_jobset_topic_is_valid(request->topic))
             return rk_refuse(apply->reply, RK_ERROR(JOBSET_TOPIC));
         if (rk_jobset_refuses_fanout(machine, apply)) return RK_OK;
+        if (rk_jobset_is_marked(machine, request->topic, request->name, apply->now))
+            return rk_refuse(apply->reply, RK_ERROR(JOBSET_EVICTED));
         enum rk_status status = create(&set, machine, apply);
         if (status != RK_OK) return status;
         apply->reply->created = true;

@@ -1,5 +1,6 @@
 /* How long an ended set stays. It outlives its dead letters and its unacked steps. When
- * memory is short, successful sets first lose their rows, and are then deleted. */
+ * memory is short, successful sets first lose their rows, and are then replaced by
+ * markers. */
 #include "state/jobsets/jobsets.h"
 
 #include "base/assert.h"
@@ -304,6 +305,21 @@ static enum rk_status shrink(struct rk_machine *machine, struct rk_apply *apply,
     return rk_jobset_settle(machine, apply, set);
 }
 
+static enum rk_status evict(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_jobset *set)
+{
+    enum rk_status status = rk_jobset_mark(machine, set, apply->now);
+    return status == RK_OK ? rk_jobset_delete(machine, apply, set) : status;
+}
+
+/* A drop that is in progress would also remove the set's marker. */
+static bool awaits_drop(const struct rk_machine *machine, const struct rk_jobset *set)
+{
+    const struct rk_topic *topic = rk_jobset_topic(machine, set);
+    return machine->version >= RK_SAFE_DEFAULTS_VERSION && topic != NULL &&
+           topic->dropped != 0;
+}
+
 enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -319,14 +335,14 @@ enum rk_status rk_jobsets_reclaim(struct rk_machine *machine, struct rk_apply *a
             set_at(range, rk_tree_seek(range.tree, (struct rk_tree_key){range.shelf, 0, 0},
                                        range.key_of));
         RK_ASSERT(set != NULL);
+        if (!request->retain && awaits_drop(machine, set)) break;
         if (set == last) last = NULL;
         bool stays = request->retain && rk_jobset_topic(machine, set) != NULL;
         /* The page of a small set counts too, and an empty set is progress. */
         apply->reply->count +=
             stays ? rk_jobset_bytes(set) - set->object.bytes + RK_SET_PAGE_BYTES
                   : rk_jobset_bytes(set);
-        status =
-            stays ? shrink(machine, apply, set) : rk_jobset_delete(machine, apply, set);
+        status = stays ? shrink(machine, apply, set) : evict(machine, apply, set);
     }
     return status;
 }

@@ -58,7 +58,8 @@ enum rk_object_kind {
     RK_OBJECT_SET_VALUE = 54,
     RK_OBJECT_FORWARDING = 55, /* since version 18 */
     RK_OBJECT_SET_KEYS = 56,   /* since version 20 */
-    RK_OBJECT_LIMITER = 57,    /* since version 24 */
+    RK_OBJECT_LIMITER = 57,    /* 57 and 58 exist since version 24 */
+    RK_OBJECT_SET_MARKERS = 58,
     RK_OBJECT_KIND_MAX = 64
 };
 

@@ -343,6 +343,16 @@ static enum rk_status all_give(const struct rk_machine *machine, rk_content_take
     return status;
 }
 
+uint64_t rk_machine_marker_count(const struct rk_machine *machine)
+{
+    uint64_t count = 0;
+    rk_list_each (link, &machine->objects) {
+        const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (object->kind == RK_OBJECT_SET_MARKERS) count += rk_markers_count(object);
+    }
+    return count;
+}
+
 enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_take *take,
                                    void *context)
 {

@@ -115,7 +115,8 @@ static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *m
     growth->bytes += key_size; /* of the response */
     uint64_t now =
         command->stamp_ms > machine->time_ms ? command->stamp_ms : machine->time_ms;
-    if (rk_jobset_find_reopened(machine, request, now) != NULL) {
+    if (rk_jobset_find_reopened(machine, request, now) != NULL ||
+        rk_jobset_is_marked(machine, request->topic, request->name, now)) {
         growth->purpose = RK_FOR_FREEING;
         return;
     }

@@ -111,7 +111,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_segment_classes,  rk_run_classes,          rk_archive_classes,
     rk_pack_classes,     rk_calendar_classes,     rk_last_backup_classes,
     rk_jobset_classes,   rk_set_row_classes,      rk_forwarding_classes,
-    rk_set_key_classes,  rk_limiter_classes,
+    rk_set_key_classes,  rk_limiter_classes,      rk_set_marker_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */

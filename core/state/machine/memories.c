@@ -115,6 +115,11 @@ bool rk_machine_evict_jobs(struct rk_machine *machine, uint64_t bytes,
     return evict_request(&request, bytes, out);
 }
 
+uint64_t rk_machine_marker_bytes(const struct rk_machine *machine)
+{
+    return machine->kind_bytes[RK_OBJECT_SET_MARKERS];
+}
+
 uint64_t rk_machine_set_bytes(const struct rk_machine *machine, bool retain)
 {
     const struct rk_shelved_sets *held = &machine->jobsets->shelved;

@@ -100,7 +100,7 @@ struct rk_topic {
     uint32_t cost_max; /* no message has more logical bytes */
     uint32_t name_size;
     struct {
-        uint32_t all, open, running;
+        uint32_t all, open, running; /* `all` includes the pages of markers */
         struct rk_shelved_sets shelved;
     } jobsets;
     struct rk_list windows; /* struct rk_dedup with a window, oldest first */

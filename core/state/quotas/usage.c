@@ -26,6 +26,7 @@ enum area {
     AREA_COLD = RK_HOLDS_FIRST_OWNED, /* messages on disk */
     AREA_HOLDS,     /* holders and waiters add to the bytes of locks, but are not objects */
     AREA_UNCOUNTED, /* outbox entries, which their outboxes count, and tenants */
+    AREA_MARKERS,   /* of evicted job sets; they add to the bytes of messages */
     AREA_COUNT
 };
 
@@ -114,6 +115,9 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
     case RK_OBJECT_SET_KEYS:
         return topic_account(machine, RK_HOLDS_MESSAGES,
                              rk_jobset_topic_name(AS(rk_set_part)->set));
+    case RK_OBJECT_SET_MARKERS:
+        return topic_account(machine, AREA_MARKERS,
+                             rk_topic_name(rk_markers_topic(machine, object)));
     case RK_OBJECT_OUTBOX_ENTRY:
         return topic_account(machine, AREA_UNCOUNTED,
                              AS(rk_outbox_entry)->outbox->source->name_node.name);
@@ -216,7 +220,8 @@ static enum rk_status query_usage(struct rk_machine *machine,
         if (area == RK_HOLDS_LOCKS) stats->bytes += accounts[AREA_HOLDS].bytes;
         if (area != RK_HOLDS_MESSAGES) continue;
         reply->count += accounts[AREA_COLD].objects;
-        stats->bytes += accounts[AREA_COLD].bytes;
+        stats->bytes += accounts[AREA_COLD].bytes + accounts[AREA_MARKERS].bytes;
+        reply->lease_ms += accounts[AREA_MARKERS].bytes;
     }
     if (area == RK_HOLDS_MESSAGES) {
         add_outboxes(machine, request->prefix, stats, &reply->count);
@@ -239,6 +244,7 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_SET_PAGE, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_VALUE, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_KEYS, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_SET_MARKERS, RK_HOLDS_MESSAGES},
         {RK_OBJECT_ENTRY, RK_HOLDS_CACHES},
         {RK_OBJECT_LOCK, RK_HOLDS_LOCKS},
         {RK_OBJECT_GRANT, RK_HOLDS_LOCKS},
@@ -278,6 +284,7 @@ static void add_named(const struct rk_machine *machine, int32_t rule,
     if (accounts == NULL) return;
     sum->bytes[RK_HOLDS_MESSAGES] +=
         accounts[account_at(rule, AREA_UNCOUNTED)].bytes +
+        accounts[account_at(rule, AREA_MARKERS)].bytes +
         accounts[account_at(rule, AREA_COLD)].objects * COLD_INDEX_BYTES;
     sum->bytes[RK_HOLDS_LOCKS] += accounts[account_at(rule, AREA_HOLDS)].bytes;
 }
@@ -306,7 +313,8 @@ uint64_t rk_machine_stored_bytes(const struct rk_machine *machine, struct rk_sli
     uint64_t count = 0;
     add_outboxes(machine, prefix, &waiting, &count);
     return accounts[RK_HOLDS_MESSAGES].bytes + accounts[AREA_COLD].bytes +
-           accounts[RK_HOLDS_CACHES].bytes + waiting.bytes + waiting.outbox_bytes;
+           accounts[AREA_MARKERS].bytes + accounts[RK_HOLDS_CACHES].bytes + waiting.bytes +
+           waiting.outbox_bytes;
 }
 
 struct rk_slice rk_machine_token_owner_after(const struct rk_machine *machine,

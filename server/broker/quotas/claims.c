@@ -149,11 +149,19 @@ static enum rk_verdict judge_reserved(const struct write *write,
     return verdict;
 }
 
+/* The lookup of an existing set clears its cost. */
+static bool exceeds_markers(const struct write *write, const struct charge *charge)
+{
+    return write->op == RK_OP_JOBSET_OPEN && charge->cost.bytes != 0 &&
+           rk_markers_are_full(charge->quota->relief.marker_bytes,
+                               charge->quota->max.bytes);
+}
+
 static enum rk_verdict judge_charge(const struct write *write, const struct charge *charge)
 {
     struct rk_quota_state *quota = charge->quota;
     if (rk_amount_is_zero(quota->max) || rk_amount_is_zero(charge->cost)) return RK_PROCEED;
-    bool is_full = exceeded_part(write, charge) != FITS;
+    bool is_full = exceeded_part(write, charge) != FITS || exceeds_markers(write, charge);
     const struct rk_gauge *own = &quota->gauges[write->area];
     bool must_wait = own->epoch == 0 && !rk_gauge_scans(own);
     for (int area = 0; area < RK_QUOTA_AREAS; area++) {
@@ -233,6 +241,14 @@ void rk_write_rejection(struct rk_reply *out, const struct write *write,
                         const struct charge *charge)
 {
     struct rk_slice prefix = charge->quota->prefix;
+    if (exceeds_markers(write, charge)) {
+        rk_broker_error(out, write->op, RK_EFULL, "keep_ms",
+                        "quota \"%.*s\": the names of evicted job sets hold over a quarter "
+                        "of bytes_max; shorten the keep of new sets, or raise bytes_max",
+                        shown_size(prefix), (const char *)prefix.data);
+        out->retry_after_ms = RETRY_AFTER_MS;
+        return;
+    }
     int part = exceeded_part(write, charge);
     RK_ASSERT(part != FITS);
     struct rk_claim claim = claim_of(write, charge, part);

@@ -63,6 +63,7 @@ struct rk_set_relief {
     /* By the last measurement: what the sets hold, and the topics that hold the most. */
     struct rk_finished_sets held;
     struct rk_set_holder most_spare, most_shrunk;
+    uint64_t marker_bytes; /* likewise, of the sets that were evicted */
     uint64_t began_ms;
     uint64_t rest_ms; /* none starts before */
     uint64_t epoch;   /* only later measurements show what it has freed */

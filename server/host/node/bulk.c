@@ -418,6 +418,7 @@ static bool part_add(struct rk_arena *arena, struct rk_reply *whole,
     whole->count += reply->count;
     if (whole->op == RK_OP_TOPIC_USAGE) {
         whole->version += reply->version;
+        whole->lease_ms += reply->lease_ms;
         whole->number_value += reply->number_value;
     }
     if (reply->visibility_ms > whole->visibility_ms)

@@ -22,6 +22,7 @@ struct rk_export_io {
 struct rk_export_stats {
     uint64_t answers; /* hashes and keys with clients' answers, which stay behind */
     uint64_t jobs;    /* histories of jobs, likewise */
+    uint64_t markers; /* of evicted job sets, likewise */
     uint64_t broken;  /* keys that are not what the engine writes */
 };
 

@@ -294,6 +294,22 @@ static void items_count(struct rk_export *export, struct rk_slice key, bool is_b
         ++*count;
 }
 
+/* lua/jobsets/markers.lua has the layout of a page. Its head is shorter than a marker. */
+static void on_markers(void *context, const struct redisReply *pages)
+{
+    enum { MARKER_SIZE = 16 };
+    uint64_t *count = context;
+    for (size_t i = 0; pages->type == REDIS_REPLY_ARRAY && i < pages->elements; i++)
+        *count += rk_export_text(pages->element[i]).size / MARKER_SIZE;
+}
+
+static void markers_count(struct rk_export *export, struct rk_slice key)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("ZRANGE"), key, RK_SLICE_LITERAL("0"),
+                                    RK_SLICE_LITERAL("-1")};
+    (void)rk_export_ask(export, args, 4, on_markers, &export->stats.markers);
+}
+
 /* `q:{...}`, more of the name where that has a tag, `:dead` where it holds dead letters:
  * so far goes the name of the topic's ready list. */
 static size_t base_size(struct rk_slice key, size_t prefix_size)
@@ -356,6 +372,8 @@ static void of_topic(struct page *page, struct rk_slice key)
             items_count(export, key, is_bucket, &export->stats.jobs);
         else if (begins(&rest, ":running"))
             items_count(export, key, true, &export->stats.jobs);
+        else if (begins(&rest, ":sets:markers"))
+            markers_count(export, key);
         return;
     }
     struct rk_map_node *node = rk_map_find(&export->by_key, rk_slice_of(key.data, size));

@@ -50,7 +50,9 @@ static void refused(struct rk_ask *call, const struct redisReply *reply, int64_t
     if (status == RK_ENOENT && rk_slice_is_equal(out.field, RK_SLICE_LITERAL("topic")) &&
         rk_idle_look_up(call))
         return;
-    if (status == RK_EFULL) rk_allowances_rejected(call->store, call->topic);
+    /* Too many markers of job sets are no reason to evict results. */
+    if (status == RK_EFULL && !rk_slice_is_equal(out.field, RK_SLICE_LITERAL("keep_ms")))
+        rk_allowances_rejected(call->store, call->topic);
     if (text.size > sizeof(out.text) - 1) text.size = sizeof(out.text) - 1;
     if (text.size != 0) memcpy(out.text, text.data, text.size);
     if (status == RK_EFULL) out.retry_after_ms = 1000;

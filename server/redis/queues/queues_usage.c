@@ -8,7 +8,7 @@ enum { PAGE_SIZE = 256 };
 /* In the call's arena. */
 struct usage {
     struct rk_topic_stats stats;
-    uint64_t objects, spare_bytes, shrunk_bytes;
+    uint64_t objects, spare_bytes, shrunk_bytes, marker_bytes;
     /* The topics that hold the most in spare job sets, and in shrunk ones. */
     struct rk_jobset_line largest[2];
     uint8_t largest_names[2][RK_NAME_MAX];
@@ -27,6 +27,7 @@ static void page_done(struct rk_ask *call)
                            .count = usage->objects,
                            .version = usage->spare_bytes,
                            .number_value = (int64_t)usage->shrunk_bytes,
+                           .lease_ms = usage->marker_bytes,
                            .jobsets = usage->largest,
                            .jobset_count = 2,
                            .topic_stats = &usage->stats};
@@ -58,6 +59,7 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
         usage->objects += reply->count;
         usage->spare_bytes += reply->version;
         usage->shrunk_bytes += (uint64_t)reply->number_value;
+        usage->marker_bytes += reply->lease_ms;
         note_holder(usage, false, part, reply->version);
         note_holder(usage, true, part, (uint64_t)reply->number_value);
         rk_topic_stats_merge(&usage->stats, reply->topic_stats);
@@ -79,6 +81,7 @@ static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
                   .count = rk_answer_number(reply, RK_USAGE_OBJECTS),
                   .version = rk_answer_number(reply, RK_USAGE_SPARE_BYTES),
                   .number_value = (int64_t)rk_answer_number(reply, RK_USAGE_SHRUNK_BYTES),
+                  .lease_ms = rk_answer_number(reply, RK_USAGE_MARKER_BYTES),
                   .topic_stats = &stats});
 }
 

@@ -35,6 +35,8 @@ static const char usage_text[] =
     "To Redis, --definitions names a backup to write, which the new nodes restore.\n"
     "From Redis, it names a backup that rukund recover made from an old node.\n";
 
+#define MARKERS_LEFT "names of evicted job sets (a repeated submit runs their jobs again)"
+
 struct move {
     const char *from, *to;
     const char *definitions; /* a backup with group 0, or NULL */
@@ -54,6 +56,7 @@ struct move {
     uint64_t index_max; /* of the groups in the backup */
     bool has_written;
     uint64_t routes_left;        /* topics whose routes were left out */
+    uint64_t markers_left;       /* of evicted job sets, in the backup */
     uint64_t fence;              /* the last one given */
     struct rk_restore_group old; /* counts of all groups, before they were retired */
 };
@@ -161,6 +164,7 @@ static enum rk_status content_import(void *context, const struct rk_content *con
 
 static enum rk_status group_import(struct move *move, struct rk_machine *machine)
 {
+    move->markers_left += rk_machine_marker_count(machine);
     rk_migrate_numbers_init(&move->numbers, machine);
     enum rk_status status = rk_machine_contents(machine, content_import, move);
     rk_migrate_numbers_fini(&move->numbers);
@@ -222,6 +226,7 @@ static void print_moved(const struct move *move)
     for (int i = 0; i < RK_IMPORT_LEFTS; i++)
         print_count(stats->left[i], rk_import_why((enum rk_import_left)i));
     print_ended(move);
+    print_count(move->markers_left, MARKERS_LEFT);
     print_undefined(move);
     char word[RK_SHELL_WORD_SIZE(RK_FS_PATH_MAX)];
     if (move->definitions != NULL && !move->is_dry)
@@ -333,6 +338,7 @@ static void print_written(const struct move *move, const struct rk_migrate_file 
     (void)printf("not migrated:\n");
     print_count(stats->answers, "idempotency records");
     print_count(stats->jobs, "job histories (keep_ms)");
+    print_count(stats->markers, MARKERS_LEFT);
     print_count(stats->broken, "keys that were not written by Rukun or are malformed");
     print_undefined(move);
     if (move->definitions != NULL) {

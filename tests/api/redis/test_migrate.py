@@ -2,6 +2,7 @@
 import hashlib
 import re
 import time
+from pathlib import Path
 
 import pytest
 from harness.clocks import Clock
@@ -358,6 +359,31 @@ def test_histories_of_jobs_end_with_their_ids(redis, tmp_path):
         ok(node, "/queue/configure", topic="t", keep_ms=HOUR)
         do_job(node, "t")
     assert "1 job histories (keep_ms)" in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f")
+
+
+def evict_sets(nodes: Cluster) -> str:
+    """Returns the line of a report that lists their markers."""
+    nodes.wait_version()
+    with nodes.wait_ready()["n1"].connect() as rpc:
+        rpc.call("quota.set", prefix="team/", bytes_max=100_000)
+        for number in range(300):
+            rpc.call("jobset.open", topic="team/t", name=str(number))
+            rpc.call("jobset.seal", topic="team/t", name=str(number))
+        rpc.call("quota.delete", prefix="team/")
+        left = len(rpc.call("jobset.list", topic="team/t", limit=1000)["jobsets"])
+    return f" {300 - left} names of evicted job sets"
+
+
+@pytest.mark.slow
+def test_markers_are_listed_as_not_migrated(redis: Redis, tmp_path: Path) -> None:
+    with Cluster(1, folder=tmp_path / "embedded") as old:
+        line = evict_sets(old)
+        rukun("snapshot", "save", tmp_path / "first", cluster=old)
+    assert line in rukun("migrate", tmp_path / "first", "--drop-definitions", "--to",
+                         url_of(redis, "n:"))
+    with on_redis(redis, tmp_path / "redis", size=1) as old:
+        line = evict_sets(old)
+    assert line in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f")
 
 
 @pytest.mark.slow

@@ -47,7 +47,7 @@ def run_sets(rpc: Rpc, count: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.engines("embedded", "redis", reason="it limits the memory of its own Redis server")
-@pytest.mark.parametrize("count, node_mb, redis_mb", [(100_000, 68, 9), (1_000_000, 256, 64)])
+@pytest.mark.parametrize("count, node_mb, redis_mb", [(100_000, 68, 14), (1_000_000, 256, 100)])
 def test_small_sets_complete(count: int, node_mb: int, redis_mb: int) -> None:
     with Cluster(size=1, flags=["--memory-bytes", f"{node_mb}MB"]) as nodes:
         if nodes.redis:

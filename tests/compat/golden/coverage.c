@@ -40,6 +40,7 @@ static bool is_of_group(const struct workload *workload, uint32_t kind)
     if (kind == RK_OBJECT_SWEEP) return false; /* of more entries than a history here has */
     if (kind == RK_OBJECT_JOB_DROP) return false;     /* likewise, of more jobs */
     if (kind == RK_OBJECT_FORWARDING) return false;   /* likewise */
+    if (kind == RK_OBJECT_SET_MARKERS) return false;  /* likewise, of more job sets */
     if (kind == RK_OBJECT_PACK) return false;         /* likewise, of more responses */
     if (kind == RK_OBJECT_OUTBOX_ENTRY) return false; /* only before version 11 */
     if (kind < RK_OBJECT_LAST_BACKUP) return true;

@@ -219,7 +219,11 @@ static void check_set(struct model *model, uint32_t at, bool has_all_steps)
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         assert_in_range(set->arrived[step], has_all_steps && set->is_due[step],
                         set->is_due[step]);
-    if (set->is_evicted) return;
+    if (set->is_evicted) {
+        if (has_all_steps)
+            assert_int_equal(on_set(model, RK_OP_JOBSET_OPEN, at)->status, RK_EGONE);
+        return;
+    }
     const struct rk_reply *reply = on_set(model, RK_OP_JOBSET_INFO, at);
     set->is_evicted = reply->status == RK_ENOENT;
     model->fates[EVICTED] += set->is_evicted;

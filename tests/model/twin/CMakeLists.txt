@@ -13,6 +13,8 @@ if(REDIS_SERVER)
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 240)
     rk_test(test_redis_topic_endings SOURCES test_topic_endings.c
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
+    rk_test(test_redis_set_markers SOURCES test_set_markers.c
+        DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     rk_test(test_redis_dead_letters SOURCES ../generative/dead_letters.c
         DEPENDS rk_redis_twin rk_cold_bench LABELS twin TIMEOUT 120)
     rk_test(test_redis_topic_ttl SOURCES ../generative/topic_ttl.c

@@ -647,6 +647,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
     twin_outbox_reply(reply, &twin->reply, &twin->arena);
     twin_sets_reply(reply, &twin->reply, &twin->arena);
+    if (request->op == RK_OP_SETS_RECLAIM) twin->reply.count = reply->count; /* bytes */
     /* With a filter, only Redis looks beyond a full page for another match. */
     if (request->op == RK_OP_JOBSET_LIST && twin->reply.after.size == 0 &&
         (request->set_state != 0 || request->search.size != 0))

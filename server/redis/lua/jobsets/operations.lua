@@ -15,6 +15,13 @@ local function bad_cursor()
         refuse(RK_EINVAL, 'after', 'the cursor of subscriptions is invalid') -- BAD_CURSOR
 end
 
+-- As in rk_markers_are_full, but a script sees only the markers of its own topic.
+local function markers_are_full(topic)
+    if (topic.sets_markers or 0) == 0 then return false end
+    local _, limit = memory_read()
+    return (limit or 0) ~= 0 and topic.sets_markers > sets_capacity(limit) / 4
+end
+
 -- The number says whether the set is new.
 function operations.open(topic, jobset)
     local fingerprint, replaced = ARGV[RK_OPEN_FINGERPRINT] + 0, nil
@@ -29,6 +36,11 @@ function operations.open(topic, jobset)
         return answer_of(0, jobset_show(jobset))
     elseif (topic.subscriptions or 0) ~= 0 then
         return refuse(RK_EINVAL, 'topic', 'a topic with subscriptions cannot have job sets')
+    elseif markers().has(topic, ARGV[RK_SET_NAME]) then
+        return refuse(RK_EGONE, 'name', 'the job set has finished, and was evicted')
+    elseif markers_are_full(topic) then
+        return refuse(RK_EFULL, 'keep_ms', 'the names of evicted job sets hold too much of ' ..
+            "Redis's memory; shorten the keep of new sets, or raise maxmemory")
     end
     if topic.is_absent then
         local answer = not_yet(RK_KEYS_END + 1)
@@ -42,7 +54,7 @@ function operations.open(topic, jobset)
     -- A burst of sets can outrun the topic's checks.
     if topic.jobsets then
         sets_relieve(topic, SETS_KEPT, ARGV[RK_OPEN_SPARE_ALLOWANCE],
-            ARGV[RK_OPEN_SHRUNK_ALLOWANCE])
+            ARGV[RK_OPEN_SHRUNK_ALLOWANCE], ARGV[RK_OPEN_MARKS])
     end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
     jobset = jobset_create(topic, math.max((topic.sets_last or 0) + 1, now_us), RK_OPEN_END)
@@ -167,8 +179,8 @@ end
 function operations.sets_reclaim(topic)
     local SETS_MAX = 500
     begin()
-    return answer_of(
-        sets_reclaim(topic, ARGV[RK_RECLAIM_RETAIN] == '1', ARGV[RK_RECLAIM_BYTES] + 0, SETS_MAX))
+    return answer_of(sets_reclaim(topic, ARGV[RK_RECLAIM_RETAIN] == '1', ARGV[RK_RECLAIM_BYTES] + 0,
+        SETS_MAX, ARGV[RK_RECLAIM_MARKS]))
 end
 
 local function main()

@@ -22,7 +22,7 @@ local function sets_held(topic)
     local spare_count = call('ZCARD', base .. ':spare')
     local shrunk_count = call('ZCARD', base .. ':shrunk')
     local shrunk = shrunk_count * SET_BYTES + 3 * (topic.sets_shrunk_names or 0)
-    local rest = topic.sets_bytes - shrunk
+    local rest = topic.sets_bytes - shrunk - (topic.sets_markers or 0)
     if spare_count + shrunk_count == topic.sets then return math.max(rest, 0), shrunk end
     if spare_count <= READ_MAX then return bytes_on(':spare'), shrunk end
     return math.max(rest - bytes_on(':unfinished'), spare_count * SET_BYTES), shrunk
@@ -42,8 +42,8 @@ local function sets_evictable(topic, shelf)
 end
 
 -- Shrinks up to `most` of the oldest spare sets with `retain`, or else deletes shrunk ones, until
--- about `bytes` are freed. Returns the freed bytes.
-local function sets_reclaim(topic, retain, bytes, most)
+-- about `bytes` are freed. Returns the freed bytes. Deleted sets leave markers if `marks` is '1'.
+local function sets_reclaim(topic, retain, bytes, most, marks)
     if bytes <= 0 then return 0 end
     local sets, freed = jobsets(), 0
     local key, count = sets_evictable(topic, retain and 'spare' or 'shrunk')
@@ -60,16 +60,22 @@ local function sets_reclaim(topic, retain, bytes, most)
             jobset.shrunk = 1
             sets.shelve(jobset)
         else
+            if marks == '1' then markers().add(jobset) end
             sets.delete(jobset)
         end
     end
     return freed
 end
 
+-- Redis needs about 3 MiB for itself and the scripts, and caches always leave a tenth.
+local function sets_capacity(limit)
+    return math.max(limit - 4 * 2 ^ 20, (1 - ENTRIES_SHARE) * limit)
+end
+
 -- Frees up to `most` sets of each kind once Redis rejects cache writes. The allowances are the
 -- topic's part of what all sets keep (queues_allowance.c), and without them it has the whole.
 -- Returns whether anything was freed.
-local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
+local function sets_relieve(topic, most, spare_allowance, shrunk_allowance, marks)
     if call('EXISTS', topic.base .. ':sets:spare', topic.base .. ':sets:shrunk') == 0 then
         return false
     end
@@ -77,15 +83,14 @@ local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
     local used, limit = memory_read()
     if not used and lacks_memory() then used, limit = 8 * SMALL_BYTES, 8 * SMALL_BYTES end
     if not used or limit == 0 then return false end
-    -- Redis needs about 3 MiB for itself and the scripts, and caches always leave a tenth.
-    local capacity = math.max(limit - 4 * 2 ^ 20, (1 - ENTRIES_SHARE) * limit)
+    local capacity = sets_capacity(limit)
     topic.sets_capacity = math.floor(capacity) -- for the response
     if used <= ENTRIES_SHARE * limit then return false end
     local wanted = used - ENTRIES_SHARE * limit + limit / 16 -- for the next writes too
     local spare, shrunk = sets_held(topic)
     local function free(retain, held, kept, allowance)
         local excess = held - math.min(kept, tonumber(allowance) or kept)
-        return sets_reclaim(topic, retain, math.min(wanted, excess), most)
+        return sets_reclaim(topic, retain, math.min(wanted, excess), most, marks)
     end
     local percents = {RK_SET_RULES}
     local names_kept, all_kept = capacity * percents.NAMES / 100, capacity * percents.RESULTS / 100

@@ -1,5 +1,5 @@
 -- Part of all topic scripts: job sets, and how their members count. docs/internals/job-sets.md has
--- the rules. A topic uses this module, as topic.jobsets, only while it has sets.
+-- the rules. A topic uses this module, as topic.jobsets, only while it has sets or markers.
 --   :sets             name -> the numbers of FIELDS, the ID under which its end is announced, and
 --                     from format 7 on a NUL and the numbers of MORE
 --   :sets:names       the sorted names
@@ -15,7 +15,9 @@
 --   :sets:unfinished  the sorted names of the sets that are not complete, or have dead jobs
 --   :sets:spare       names of successful sets whose steps are finished, by ended_at
 --   :sets:shrunk      the same for those without rows
+--   :sets:markers     see markers.lua
 --- @include "topic/queue.lua"
+--- @include "jobsets/markers.lua"
 
 function jobsets()
     local OPEN, RUNNING, COMPLETE, CANCELLED, EXPIRED = 0, 1, 2, 3, 4 -- enum rk_jobset_state
@@ -394,13 +396,18 @@ function jobsets()
 
     -- Runs the timers of sets up to that time.
     function sets.expire(topic, until_ms)
+        local TIMERS_PER_PAGE = 4 -- a page of markers takes about as long as this many sets
         while topic.sets_due ~= 0 and topic.sets_due <= until_ms and timers_left > 0 do
             local name, at = unpack(call('ZRANGE', topic.base .. ':sets:due', 0, 0, 'WITHSCORES'))
             begin()
             set(topic, 'sets_due', tonumber(at) or 0)
             if not name or topic.sets_due > until_ms then return end
-            run_timer(sets.load(topic, name), at + 0)
-            timers_left = timers_left - 1
+            if markers().run_timer(topic, name) then
+                timers_left = timers_left - TIMERS_PER_PAGE
+            else
+                run_timer(sets.load(topic, name), at + 0)
+                timers_left = timers_left - 1
+            end
         end
     end
 

@@ -123,11 +123,13 @@ local function sets_drop(topic)
         call('UNLINK', jobsets().keys_key(topic, incarnation))
     end
     local keys = {key}
-    for _, part in ipairs({'names', 'due', 'steps', 'keyed', 'unfinished', 'spare', 'shrunk'}) do
+    for _, part in ipairs({'names', 'due', 'steps', 'keyed', 'unfinished', 'spare', 'shrunk',
+        'markers'}) do
         keys[#keys + 1] = key .. ':' .. part
     end
-    if topic.sets_shelved then set(topic, 'sets_shelved', 0) end
-    if topic.sets_shrunk_names then set(topic, 'sets_shrunk_names', 0) end
+    for _, field in ipairs({'sets_shelved', 'sets_shrunk_names', 'sets_markers'}) do
+        if topic[field] then set(topic, field, 0) end
+    end
     for i = 1, jobsets().BUCKETS do keys[#keys + 1] = key .. format(':rows:%d', i - 1) end
     call('UNLINK', unpack(keys))
     for _, field in ipairs({'sets', 'sets_open', 'sets_running', 'sets_bytes', 'sets_due'}) do

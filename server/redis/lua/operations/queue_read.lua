@@ -330,6 +330,7 @@ local function usage(topic, prefix)
     local spare_bytes, shrunk_bytes = sets_held(topic)
     return answer_with({
         [RK_USAGE_SPARE_BYTES] = spare_bytes, [RK_USAGE_SHRUNK_BYTES] = shrunk_bytes,
+        [RK_USAGE_MARKER_BYTES] = topic.sets_markers or 0,
         [RK_USAGE_OBJECTS] = topic.count + objects,
         [RK_USAGE_BYTES] = topic.bytes + bytes + (topic.sets_bytes or 0),
         [RK_USAGE_OUTBOX] = (topic.outbox or 0) - objects,

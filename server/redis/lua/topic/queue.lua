@@ -63,7 +63,7 @@ local now_text = text(now)
 
 local needs_listing = false
 local opened = {}
-local outboxes, fairness, letters, tasks, jobsets -- these build the modules of later parts
+local outboxes, fairness, letters, tasks, jobsets, markers -- these build the modules of later parts
 local deferred -- what has to be written once, before the topics are saved
 
 -- --- topics
@@ -84,7 +84,7 @@ local function extension_load(topic)
         rate_used = 0, rate_at = 0, recheck = 0, outbox_due = 0, RK_LATER_DEFAULTS
     }})
     topic.is_extended, topic.tenants = true, topic.fair ~= 0 and fairness()
-    if (topic.sets or 0) ~= 0 then topic.jobsets = jobsets() end
+    if (topic.sets or 0) + (topic.sets_markers or 0) ~= 0 then topic.jobsets = jobsets() end
 end
 
 local function extend(topic)

@@ -26,7 +26,7 @@ local function endings()
 
     local function is_unused(topic)
         if topic.count ~= 0 or topic.jobs ~= 0 or topic.drop_cursor then return false end
-        for _, field in ipairs({'tasks', 'sets', 'outbox', 'subscriptions'}) do
+        for _, field in ipairs({'tasks', 'sets', 'sets_markers', 'outbox', 'subscriptions'}) do
             if (topic[field] or 0) ~= 0 then return false end
         end
         return (topic.dead_topic or '') == '' and not is_configured(topic) and

@@ -2,6 +2,7 @@
  * each test shows all that the sets ever give up. */
 #include "../cluster.h"
 
+#include "api/jobset.h"
 #include "state/resources.h"
 
 #include <setjmp.h>
@@ -151,6 +152,29 @@ static void test_names_go_only_as_far_as_they_alone_exceed_half(void **state)
     assert_in_range(held_bytes(false), HALF - SET_BYTES_MAX, HALF);
     assert_int_equal(on_set(RK_OP_JOBSET_INFO, "parts", 0)->status, RK_ENOENT);
     assert_true(on_set(RK_OP_JOBSET_INFO, "parts", 200)->jobset->shrunk);
+    report_use(RK_NEAR_HIGH - 1);
+    assert_int_equal(on_set(RK_OP_JOBSET_OPEN, "parts", 0)->status, RK_EGONE);
+}
+
+static void test_markers_stop_new_sets_but_no_publisher(void **state)
+{
+    (void)state;
+    enum { KEPT = HALF + RK_JOBSET_KEPT_SIZE };
+    int count = 0;
+    for (; on_set(RK_OP_JOBSET_OPEN, "parts", count)->status == RK_OK; count++) {
+        assert_in_range(count, 0, 8000);
+        assert_int_equal(on_set(RK_OP_JOBSET_SEAL, "parts", count)->status, RK_OK);
+        if (count % 1000 != 999) continue;
+        for (int i = 0; i < 100 && held_bytes(false) + held_bytes(true) > KEPT; i++)
+            report_use(RK_HIGH);
+        report_use(RK_NEAR_HIGH / 2);
+    }
+    assert_in_range(count, 4000, 8000);
+    assert_int_equal(on_set(RK_OP_JOBSET_OPEN, "other", 0)->status, RK_EFULL);
+    assert_int_equal(on_set(RK_OP_JOBSET_OPEN, "parts", 0)->status, RK_EGONE);
+    assert_int_equal(on_set(RK_OP_JOBSET_OPEN, "parts", count - 1)->status, RK_OK);
+    assert_int_equal(ask(RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t\",\"data\":1}")->status,
+                     RK_OK);
 }
 
 int main(void)
@@ -162,6 +186,7 @@ int main(void)
         TEST(test_results_go_only_just_before_writes_are_rejected),
         TEST(test_a_write_that_does_not_fit_waits_for_sets),
         TEST(test_names_go_only_as_far_as_they_alone_exceed_half),
+        TEST(test_markers_stop_new_sets_but_no_publisher),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
