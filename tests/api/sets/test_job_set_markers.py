@@ -51,9 +51,9 @@ def test_no_set_runs_twice_under_a_quota(rpc: Rpc, team: str) -> None:
     submit(rpc, keys[:40])
 
 
-def submit_until_full(rpc: Rpc, topic: str) -> int:
-    """Returns the number of sets that were created. They have no jobs."""
-    for count in range(0, 20_000, 20):
+def submit_until_full(rpc: Rpc, topic: str, first: int = 0) -> int:
+    """Creates sets without jobs. All with a lower number than the result exist."""
+    for count in range(first, 30_000, 20):
         keys = keys_of(topic, range(count, count + 20))
         try:
             pipelined(rpc, "jobset.open", keys)
@@ -84,3 +84,7 @@ def test_no_set_runs_twice_in_a_small_redis() -> None:
         nodes.redis.own("CONFIG", "SET", "maxmemory", str(int(used[1]) + 1_500_000))
         submit(rpc, keys[20:])
         assert count_evicted(rpc, keys) > 0
+
+        submit_until_full(rpc, "uploads", first=len(keys))
+        rpc.call("queue.publish", topic="mail", data="x" * 25_000)
+        assert count_evicted(rpc, keys[:100]) == 100
