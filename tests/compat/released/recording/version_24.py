@@ -16,7 +16,8 @@ def slow_limiter(store: Any, at: str) -> None:
 
 def counters(store: Any, at: str) -> None:
     """One counter has a queue of its own, and the other is in a cache with a chosen policy."""
-    store("cache.configure", cache=at + "chosen", policy="s3fifo")
+    if not store.is_redis:
+        store("cache.configure", cache=at + "chosen", policy="s3fifo")
     for cache in at + "counting", at + "chosen":
         store("cache.add", cache=cache, key="logins", delta=41)
         store.later(cache, "cache.add", {"value": 42}, cache=cache, key="logins", delta=1)
