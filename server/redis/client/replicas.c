@@ -211,8 +211,8 @@ void rk_redis_replicas_describe(char out[RK_REDIS_TEXT_MAX],
 {
     static const char *const remedies[] = {
         [RK_REDIS_SINGLE] = "it disconnects or has been silent for 5 s",
-        [RK_REDIS_SENTINEL] = "most Sentinels report it down; lower "
-                              "down-after-milliseconds for shorter pauses",
+        [RK_REDIS_SENTINEL] = ("most Sentinels report it down; lower "
+                               "down-after-milliseconds for shorter pauses"),
         [RK_REDIS_CLUSTER] = "cluster-node-timeout passes; lower that for shorter pauses",
     };
     const struct rk_redis_url *url = master->redis->url;
