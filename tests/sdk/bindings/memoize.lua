@@ -22,6 +22,16 @@ same(square(3) + square(4), 25, "after forget")
 same(computed, 3, "only the forgotten result is computed again")
 same(pcall(memo.forget, memo, print, 3), false, "forget of another function")
 
+local function one() return { n = 1 } end
+same(memo:fill("own/key", one, { ttl = 600 }).n, 1, "fill")
+same(memo:fill("own/key", error, { ttl = 600 }).n, 1, "a hit does not call the function")
+same(memo:get("own/key").n, 1, "get takes the key of fill")
+same(pcall(memo.fill, memo, "own/key", one), false, "fill needs a TTL")
+same(pcall(memo.fill, memo, "own/key", one, { ttl = 1, name = "a" }), false, "fill has no name")
+same(pcall(memo.fill, memo, 7, one, { ttl = 1 }), false, "the key is a string")
+same(pcall(memo.fill, memo, ("k"):rep(500), one, { ttl = 1, stale_if_error = 1 }), false,
+     "the retry key would be too long")
+
 for _, on_error in ipairs({ false, error }) do
     local runs = 0
     local failing = memo:memoize(function()

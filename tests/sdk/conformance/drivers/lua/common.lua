@@ -236,15 +236,22 @@ function common.add_fill(call_harness)
     local function log_error(message) io.stderr:write("on_error: ", tostring(message), "\n") end
 
     operations["cache.fill"] = function(command)
-        local read = clients[command.client]:cache(command.cache):memoize(function()
+        local cache = clients[command.client]:cache(command.cache)
+        local function compute()
             local resume = call_harness(command, {})
             if resume.fail and resume.returned then return nil, resume.fail, "callback" end
             if resume.fail then protocol.fail("callback", resume.fail) end
             return resume.value and (decode(resume.value))
-        end, { name = "fill", ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
-               stale = seconds(command.stale_ms), on_error = command.on_error and log_error,
-               stale_if_error = seconds(command.stale_if_error_ms),
-               key = not command.arguments and function() return command.key end or nil })
+        end
+        local options = { ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
+                          stale = seconds(command.stale_ms),
+                          stale_if_error = seconds(command.stale_if_error_ms),
+                          on_error = command.on_error and log_error }
+        local function read() return cache:fill(command.key, compute, options) end
+        if command.arguments then
+            options.name = "fill"
+            read = cache:memoize(compute, options)
+        end
         local arguments = assert(json.decode(command.arguments or "[]"))
         local count = #arguments
         for i = 1, count do
