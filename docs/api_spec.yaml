@@ -2487,7 +2487,7 @@ paths:
   /cache/put:
     post:
       operationId: "cache.put"
-      summary: "Store an entry"
+      summary: "Store entries"
       description: "Creates or replaces an entry, and creates the cache if necessary. A full cache evicts other entries. An entry that is larger than one eighth of a data group's share of the cache fails with `too_large`.\n\nPermission: `cache.put`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
@@ -2684,7 +2684,7 @@ paths:
     post:
       operationId: "cache.invalidate"
       summary: "Clear a cache"
-      description: "Deletes all entries of a cache, or those with a key prefix. The cache keeps its settings.\n\nPermission: `cache.invalidate`. Built-in roles: `admin`, `app`."
+      description: "Deletes all entries of a cache, or those with a key prefix or a tag. The cache keeps its settings.\n\nPermission: `cache.invalidate`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -5227,7 +5227,7 @@ paths:
         -
           name: "key"
           in: "path"
-          description: "Key of the entry."
+          description: "Key of the entry. Requires `value`."
           required: true
           schema:
             type: "string"
@@ -5248,7 +5248,7 @@ paths:
         -
           name: "Rukun-If-Version"
           in: "header"
-          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -5257,7 +5257,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
+          description: "Time to live of the entry in milliseconds. Not allowed with `entries`. Default: the cache's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -5266,7 +5266,7 @@ paths:
         -
           name: "Rukun-Soft-Ttl-Ms"
           in: "header"
-          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -5275,7 +5275,7 @@ paths:
         -
           name: "Rukun-Fill-Token"
           in: "header"
-          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued, or if one of `tags` was invalidated. Not allowed with `entries`."
           schema:
             type: "string"
             minLength: 1
@@ -5283,7 +5283,7 @@ paths:
         -
           name: "Rukun-Fence"
           in: "header"
-          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -5350,7 +5350,7 @@ paths:
         -
           name: "key"
           in: "path"
-          description: "Key of the entry."
+          description: "Key of the entry. Requires `value`."
           required: true
           schema:
             type: "string"
@@ -5371,7 +5371,7 @@ paths:
         -
           name: "Rukun-If-Version"
           in: "header"
-          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -5380,7 +5380,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
+          description: "Time to live of the entry in milliseconds. Not allowed with `entries`. Default: the cache's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -5389,7 +5389,7 @@ paths:
         -
           name: "Rukun-Soft-Ttl-Ms"
           in: "header"
-          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -5398,7 +5398,7 @@ paths:
         -
           name: "Rukun-Fill-Token"
           in: "header"
-          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued, or if one of `tags` was invalidated. Not allowed with `entries`."
           schema:
             type: "string"
             minLength: 1
@@ -5406,7 +5406,7 @@ paths:
         -
           name: "Rukun-Fence"
           in: "header"
-          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`. Not allowed with `entries`."
           schema:
             type: "integer"
             format: "int64"
@@ -11100,6 +11100,11 @@ components:
         fill_token:
           type: "string"
           description: "Present if this client should compute the value. Pass it to `cache.put`."
+        tags:
+          type: "array"
+          items:
+            type: "string"
+          description: "Tags of the entry, if it has any."
         entries:
           type: "array"
           items:
@@ -11127,6 +11132,11 @@ components:
               stale:
                 type: "boolean"
                 description: "Present and true if the soft TTL has expired."
+              tags:
+                type: "array"
+                items:
+                  type: "string"
+                description: "Tags of the entry, if it has any."
             required:
               - "key"
               - "found"
@@ -11138,9 +11148,67 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Key of the entry."
+          description: "Key of the entry. Requires `value`."
         k:
           description: "Alias of `key`, with the same type and limits."
+        entries:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "object"
+            properties:
+              key:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Key of the entry."
+              value:
+                description: "Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+              value_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `value`. JSON only."
+              value_json:
+                type: "string"
+                description: "JSON text in place of `value`. msgpack only."
+              ttl_ms:
+                type: "integer"
+                format: "int64"
+                minimum: 1
+                maximum: 31536000000
+                description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
+              soft_ttl_ms:
+                type: "integer"
+                format: "int64"
+                minimum: 1
+                maximum: 31536000000
+                description: "Milliseconds until the entry becomes stale."
+              tags:
+                type: "array"
+                minItems: 1
+                maxItems: 16
+                items:
+                  type: "string"
+                  minLength: 1
+                  maxLength: 512
+                description: "Tags of the entry."
+            additionalProperties: false
+            required:
+              - "key"
+            allOf:
+              -
+                oneOf:
+                  -
+                    required:
+                      - "value"
+                  -
+                    required:
+                      - "value_base64"
+                  -
+                    required:
+                      - "value_json"
+          description: "Entries with different keys to store in one request. It is not atomic: an entry that does not fit the cache fails alone. An invalid or forbidden entry rejects the whole request."
         value:
           description: "Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
@@ -11162,34 +11230,43 @@ components:
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
+          description: "Time to live of the entry in milliseconds. Not allowed with `entries`. Default: the cache's `ttl_ms`."
         soft_ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`. Not allowed with `entries`."
+        tags:
+          type: "array"
+          minItems: 1
+          maxItems: 16
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "Names by which `cache.invalidate` can delete the entry. They replace its earlier tags. The entry needs a TTL, which can be the cache's. Not allowed with `entries`."
         if_version:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist. Not allowed with `entries`."
         if_absent:
           type: "boolean"
-          description: "Fail with `exists` if the entry exists."
+          description: "Fail with `exists` if the entry exists. Not allowed with `entries`."
           default: false
         fill_token:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued, or if one of `tags` was invalidated. Not allowed with `entries`."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`. Not allowed with `entries`."
         fence_name:
           type: "string"
           minLength: 1
@@ -11230,15 +11307,8 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
+      description: "Pass exactly one of `key` and `entries`."
       allOf:
-        -
-          oneOf:
-            -
-              required:
-                - "key"
-            -
-              required:
-                - "k"
         -
           oneOf:
             -
@@ -11253,6 +11323,20 @@ components:
             -
               required:
                 - "value_json"
+            -
+              required:
+                - "entries"
+        -
+          oneOf:
+            -
+              required:
+                - "key"
+            -
+              required:
+                - "k"
+            -
+              required:
+                - "entries"
     cache.put.reply:
       type: "object"
       properties:
@@ -11262,10 +11346,27 @@ components:
         version:
           type: "integer"
           format: "int64"
-          description: "New version of the entry."
+          description: "New version of the entry. Present if the request had `key`."
+        results:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              key:
+                type: "string"
+                description: "The key from the request."
+              version:
+                type: "integer"
+                format: "int64"
+                description: "New version of the entry, if it was stored."
+              code:
+                type: "string"
+                description: "Error code if it was not stored: `too_large` or `full`."
+            required:
+              - "key"
+          description: "One result per entry, in request order. Present if the request had `entries`. `ok` is false if any has a `code`."
       required:
         - "ok"
-        - "version"
     cache.delete:
       type: "object"
       properties:
@@ -11549,6 +11650,15 @@ components:
           minLength: 1
           maxLength: 512
           description: "Delete only entries whose key starts with this prefix. Default: all keys."
+        tags:
+          type: "array"
+          minItems: 1
+          maxItems: 16
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "Delete only entries with any of these tags. The cost does not depend on their number. Not allowed with `prefix`."
         client:
           type: "string"
           minLength: 1
@@ -11589,10 +11699,9 @@ components:
         count:
           type: "integer"
           format: "int64"
-          description: "Number of entries deleted."
+          description: "Number of entries deleted. Absent if the request had `tags`."
       required:
         - "ok"
-        - "count"
     cache.configure:
       type: "object"
       properties:

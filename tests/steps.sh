@@ -302,7 +302,7 @@ step_matrix_deployments() {
         tests/api/queues/test_{drop,readable_messages,dead_letters}.py \
         tests/api/queues/test_job_{controls,endings,history}.py \
         tests/api/access/test_{rights,isolation,tokens_in_use,role_changes,job_permissions}.py \
-        tests/api/caches/test_{rate_limiter,slow_fills,near}.py tests/api/limits/test_quotas.py \
+        tests/api/caches/test_{rate_limiter,slow_fills,near,tags}.py tests/api/limits/test_quotas.py \
         tests/api/monitoring/test_{metrics,diagnosis}.py tests/api/nodes/test_cluster_document.py \
         tests/api/sets/test_job_{sets,sets_operations}.py tests/api/docs/test_digest.py \
         tests/faults/test_full_redis.py "${smoke[@]}" -m 'not slow'

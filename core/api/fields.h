@@ -60,6 +60,7 @@ enum rk_field_kind {
     RK_KIND_DUE,       /* internal */
     RK_KIND_POSITION,  /* text of a position; bounds are bytes */
     RK_KIND_MESSAGE,   /* a pointer to one message with its topic */
+    RK_KIND_ENTRIES,   /* bounds are the number of cache entries */
 };
 
 struct rk_field_info {

@@ -52,7 +52,7 @@ enum rk_op_names {
     RK_NAMES_LOCK,   /* `resource` or `resources` */
     RK_NAMES_TOPIC,  /* `topic` */
     RK_NAMES_IDS,    /* the topics of the messages in `ids` */
-    RK_NAMES_CACHE,  /* `cache` with `key`, `keys` or `prefix` */
+    RK_NAMES_CACHE,  /* `cache` with each key and tag, or with `prefix` */
     RK_NAMES_PREFIX, /* `topic` of a listing, or else its `prefix` */
     RK_NAMES_NAME,   /* `name` of a schedule or a rate limiter */
 };

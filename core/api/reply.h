@@ -87,6 +87,7 @@ struct rk_entry_out { /* one line of a bulk cache.get */
     bool stale;
     struct rk_value value;
     uint64_t version;
+    struct rk_strings tags;
     bool is_blob; /* value is one of base/containers/blob.h: it can be held instead of
                      copied */
 };
@@ -330,6 +331,7 @@ struct rk_reply {
     uint32_t schedule_count, quota_count, memory_count;
     uint64_t logged_keep_ms; /* where the log form has keep_ms of topic_stats */
     struct rk_strings ids;   /* bulk publish */
+    struct rk_strings tags;  /* of a cache entry */
     const struct rk_topic_stats *topic_stats;
     const struct rk_cache_stats *cache_stats;
     struct rk_slice policy;     /* in the stats of one cache */

@@ -87,11 +87,13 @@ SHAPE(publish_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "duplicate", ALW
 SHAPE(key_line, rk_result, RESULT(TEXT, id, "key", ALWAYS),
       RESULT(BOOL, deleted, "deleted", ALWAYS), RESULT(U64, version, "version", SET),
       RESULT_CODE);
+SHAPE(put_line, rk_result, RESULT(TEXT, id, "key", ALWAYS),
+      RESULT(U64, version, "version", SET), RESULT_CODE);
 
 #define ENTRY(kind, member, when) PART_OF(rk_entry_out, kind, member, #member, when)
-SHAPE(entry, rk_entry_out, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found, ALWAYS),
-      ENTRY(VALUE, value, LINE_FOUND), ENTRY(U64, version, LINE_FOUND),
-      ENTRY(BOOL, stale, SET));
+GROWN_SHAPE(entry, rk_entry_out, 1, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found, ALWAYS),
+            ENTRY(VALUE, value, LINE_FOUND), ENTRY(U64, version, LINE_FOUND),
+            ENTRY(BOOL, stale, SET), ENTRY(STRINGS, tags, SET));
 
 #define TOPIC(kind, member) PART_OF(rk_topic_stats, kind, member, #member, ALWAYS)
 #define TOPIC_STATE                                                                        \
@@ -306,7 +308,8 @@ SHAPE(log_note, rk_note_out, NOTE_PARTS);
 SHAPE(log_further, rk_reply, LOG(BOOL, created), LOG_INLINE(jobset, jobset_line),
       LOG_LIST(jobsets, jobset_count, jobset_line),
       LOG_LIST(members, member_count, member_line),
-      LOG_LIST(finished, finished_count, finished_line), LOG(U32, fingerprint));
+      LOG_LIST(finished, finished_count, finished_line), LOG(U32, fingerprint),
+      LOG(STRINGS, tags));
 static const struct rk_part reply_log_parts[] = {
     LOG(BOOL, granted),
     LOG(BOOL, ok),

@@ -13,6 +13,7 @@ enum {
     RK_NAME_MAX = 512,           /* bytes of UTF-8 in any name */
     RK_BATCH_MAX = 1000,         /* ids, keys, messages, resources in one call */
     RK_VALUE_MAX = 3145728,      /* bytes of a value; a node may allow fewer */
+    RK_TAGS_MAX = 16,            /* of a cache entry, and in one invalidation */
     RK_BATCHED_RESULT_MAX = 256, /* bytes of each of an ack's `results` */
     RK_DEPTH_MAX = 64,           /* nesting of a value, and of a JSON text */
     RK_FRAME_DEPTH = 8,          /* what a msgpack message may nest around a value */
@@ -82,6 +83,19 @@ struct rk_strings {
     uint32_t count;
 };
 
+static inline bool rk_strings_have(struct rk_strings strings, struct rk_slice text)
+{
+    for (uint32_t i = 0; i < strings.count; i++)
+        if (rk_slice_is_equal(strings.items[i], text)) return true;
+    return false;
+}
+
+/* Whether an earlier item equals the one at that position. */
+static inline bool rk_strings_repeat(struct rk_strings strings, uint32_t at)
+{
+    return rk_strings_have((struct rk_strings){strings.items, at}, strings.items[at]);
+}
+
 struct rk_header {
     struct rk_slice name;
     struct rk_slice value;
@@ -139,6 +153,15 @@ struct rk_message_in {
 struct rk_resource_in {
     struct rk_slice resource;
     uint8_t mode; /* enum rk_mode */
+};
+
+/* An item of cache.put {entries}. */
+struct rk_entry_in {
+    struct rk_slice key;
+    struct rk_value value;
+    uint64_t ttl_ms; /* 0: the cache's */
+    uint64_t soft_ttl_ms;
+    struct rk_strings tags;
 };
 
 /* An item of RK_OP_DUE and RK_OP_ELAPSED. */
@@ -233,6 +256,7 @@ struct rk_request {
     struct rk_strings keys;  /* likewise `key` for cache.get and cache.delete */
     struct rk_strings rules; /* of a role (rights.h), or the logged scope of a redrive */
     struct rk_strings topics;
+    struct rk_strings tags;
     struct rk_strings jobset_keys;   /* one for each message */
     struct rk_strings jobset_hashes; /* likewise */
     struct rk_strings results;       /* of an ack: JSON texts, one for each ID */
@@ -246,6 +270,8 @@ struct rk_request {
     struct rk_resource_in *resources;
     uint32_t resource_count;
     struct rk_resource_in single_resource; /* for rk_request_check: see there */
+    struct rk_entry_in *entries; /* only of the plural form: see rk_request_entry */
+    uint32_t entry_count;
     struct rk_due_in *due;
     uint32_t due_count;
     bool is_bulk; /* the plural form was used: answer in the plural */
@@ -311,6 +337,37 @@ struct rk_request {
     bool report_failures;
     bool report_duplicates;
 };
+
+/* The number of keys of a cache request, in any of its forms. */
+static inline uint32_t rk_request_key_count(const struct rk_request *request)
+{
+    if (request->entry_count != 0) return request->entry_count;
+    return request->keys.count != 0 ? request->keys.count : 1;
+}
+
+static inline struct rk_slice rk_request_key(const struct rk_request *request, uint32_t at)
+{
+    if (request->entry_count != 0) return request->entries[at].key;
+    return request->keys.count != 0 ? request->keys.items[at] : request->key;
+}
+
+/* What a cache write stores under the key at that position. */
+static inline struct rk_entry_in rk_request_entry(const struct rk_request *request,
+                                                  uint32_t at)
+{
+    if (request->entry_count != 0) return request->entries[at];
+    return (struct rk_entry_in){request->key, request->value, request->ttl_ms,
+                                request->soft_ttl_ms, request->tags};
+}
+
+/* Whether a cache.put has a tagged entry without a TTL of its own. */
+static inline bool rk_request_needs_cache_ttl(const struct rk_request *request)
+{
+    for (uint32_t i = 0; i < request->entry_count; i++)
+        if (request->entries[i].tags.count != 0 && request->entries[i].ttl_ms == 0)
+            return true;
+    return request->tags.count != 0 && request->ttl_ms == 0;
+}
 
 /* Whether it is a redrive that gives its message new data. */
 static inline bool rk_request_repairs(const struct rk_request *request)

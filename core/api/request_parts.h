@@ -56,6 +56,26 @@ enum rk_status rk_check_headers(const struct rk_place *place,
 /* The checks that involve several fields. */
 enum rk_status rk_check_together(const struct rk_place *place, struct rk_request *request);
 
+/* The array of a field of the kind MESSAGES, RESOURCES or ENTRIES. */
+struct rk_items {
+    uint8_t *first;
+    uint32_t count;
+    size_t item_size;
+};
+
+static inline struct rk_items rk_request_items(const struct rk_request *request,
+                                               enum rk_field_kind kind)
+{
+    if (kind == RK_KIND_MESSAGES)
+        return (struct rk_items){(uint8_t *)request->messages, request->message_count,
+                                 sizeof(*request->messages)};
+    if (kind == RK_KIND_ENTRIES)
+        return (struct rk_items){(uint8_t *)request->entries, request->entry_count,
+                                 sizeof(*request->entries)};
+    return (struct rk_items){(uint8_t *)request->resources, request->resource_count,
+                             sizeof(*request->resources)};
+}
+
 enum {
     RK_PLURAL_FIELDS = RK_FIELD_BIT_IDS | RK_FIELD_BIT_KEYS | RK_FIELD_BIT_MESSAGES |
                        RK_FIELD_BIT_RESOURCES
@@ -64,7 +84,7 @@ enum {
 /* Whether the fields that a reader has just stored ask for a response in the plural. */
 static inline bool rk_request_has_plural(const struct rk_request *request)
 {
-    return (request->present & RK_PLURAL_FIELDS) != 0 ||
+    return (request->present & RK_PLURAL_FIELDS) != 0 || RK_HAS(request, ENTRIES) ||
            (request->op == RK_OP_QUEUE_CONSUME && RK_HAS(request, MAX));
 }
 #endif

@@ -98,6 +98,13 @@ static const struct rk_field_rule resource_rules[] = {
     RK_NAME(ITEM_RESOURCE, RK_RULE_REQUIRED),
     RK_WORD(ITEM_MODE, 0, RK_MODE_EXCLUSIVE),
 };
+static const struct rk_field_rule entry_rules[] = {
+    RK_NAME(ENTRY_KEY, RK_RULE_REQUIRED),
+    RK_BYTES(ENTRY_VALUE, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
+    RK_UINT(ENTRY_TTL_MS, 0, 1, RK_YEAR_MS, 0),
+    RK_UINT(ENTRY_SOFT_TTL_MS, 0, 1, RK_YEAR_MS, 0),
+    RK_LIST(ENTRY_TAGS, 0, 1, RK_TAGS_MAX),
+};
 static const struct rk_field_rule unique_rules[] = {
     RK_NAME(UNIQUE_KEY, RK_RULE_REQUIRED),
     RK_WORD(UNIQUE_SCOPE, 0, RK_UNIQUE_QUEUED),

@@ -352,14 +352,24 @@ static bool covers(const struct covering *covering, struct rk_slice space,
     return false;
 }
 
+static bool covers_tags(const struct covering *covering, struct rk_slice space,
+                        struct rk_strings tags)
+{
+    for (uint32_t i = 0; i < tags.count; i++)
+        if (!covers(covering, space, tags.items[i])) return false;
+    return true;
+}
+
 static bool covers_cache(const struct covering *covering, const struct rk_request *request)
 {
     struct rk_slice space = rk_rights_space(request->cache);
-    if (request->keys.count == 0 && request->key.size == 0)
-        return covers(covering, space, request->prefix); /* many of them */
-    if (request->keys.count == 0) return covers(covering, space, request->key);
-    for (uint32_t i = 0; i < request->keys.count; i++)
-        if (!covers(covering, space, request->keys.items[i])) return false;
+    if (rk_request_key(request, 0).size == 0) /* many keys */
+        return request->tags.count != 0 ? covers_tags(covering, space, request->tags)
+                                        : covers(covering, space, request->prefix);
+    for (uint32_t i = 0; i < rk_request_key_count(request); i++)
+        if (!covers(covering, space, rk_request_key(request, i)) ||
+            !covers_tags(covering, space, rk_request_entry(request, i).tags))
+            return false;
     return true;
 }
 

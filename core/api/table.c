@@ -23,6 +23,7 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
 RULES(rk_rules_call, call_rules);
 RULES(rk_rules_message, message_rules);
 RULES(rk_rules_resource, resource_rules);
+RULES(rk_rules_entry, entry_rules);
 RULES(rk_rules_unique, unique_rules);
 
 struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
@@ -31,6 +32,7 @@ struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
         return (struct rk_rules){follow_up_rules, COUNT_OF(follow_up_rules)};
     if (rk_rule_info(rule)->kind == RK_KIND_MESSAGE)
         return (struct rk_rules){next_step_rules, COUNT_OF(next_step_rules)};
+    if (rule->field == RK_FIELD_ENTRIES) return rk_rules_entry;
     return rule->field == RK_FIELD_MESSAGES ? rk_rules_message : rk_rules_resource;
 }
 
@@ -130,6 +132,7 @@ RK_TEMPLATE bool is_valued(const struct rk_field_info *info, const void *base)
     case RK_KIND_MESSAGES: return request->message_count != 0;
     case RK_KIND_MESSAGE: return *(struct rk_message_in *const *)at != NULL;
     case RK_KIND_RESOURCES: return request->resource_count != 0;
+    case RK_KIND_ENTRIES: return request->entry_count != 0;
     case RK_KIND_DUE: return request->due_count != 0;
     case RK_KIND_POSITION: return request->position.history != 0;
     case RK_KIND_HEADERS: return message->headers.count != 0;

@@ -51,8 +51,10 @@ struct rk_rules {
 extern const struct rk_rules rk_rules_call;
 extern const struct rk_rules rk_rules_message;
 extern const struct rk_rules rk_rules_resource;
+extern const struct rk_rules rk_rules_entry;
 extern const struct rk_rules rk_rules_unique;
-/* The rules for the items of a field of the kind MESSAGE, MESSAGES or RESOURCES. */
+/* The rules for the items of a field of the kind MESSAGE, MESSAGES, RESOURCES or
+ * ENTRIES. */
 struct rk_rules rk_item_rules(const struct rk_field_rule *rule);
 /* Whether the fields of one message can be given at the top level of the request. They are
  * decoded into messages[0]. */
@@ -69,11 +71,12 @@ static inline const struct rk_field_info *rk_rule_info(const struct rk_field_rul
     return &rk_field_infos[rule->field];
 }
 
-enum rk_owner { RK_OWNER_REQUEST, RK_OWNER_MESSAGE, RK_OWNER_RESOURCE };
+enum rk_owner { RK_OWNER_REQUEST, RK_OWNER_MESSAGE, RK_OWNER_RESOURCE, RK_OWNER_ENTRY };
 static inline enum rk_owner rk_field_owner(uint16_t field)
 {
     if (field < RK_FIELD_DATA) return RK_OWNER_REQUEST;
-    return field < RK_FIELD_ITEM_RESOURCE ? RK_OWNER_MESSAGE : RK_OWNER_RESOURCE;
+    if (field < RK_FIELD_ITEM_RESOURCE) return RK_OWNER_MESSAGE;
+    return field < RK_FIELD_ENTRY_KEY ? RK_OWNER_RESOURCE : RK_OWNER_ENTRY;
 }
 static inline bool rk_field_is_tracked(uint16_t field)
 {

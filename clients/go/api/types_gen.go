@@ -282,6 +282,8 @@ type CacheGetResponse struct {
 	SoftTTLMs int64 `msgpack:"soft_ttl_ms,omitempty"`
 	// Present if this client should compute the value. Pass it to `cache.put`.
 	FillToken string `msgpack:"fill_token,omitempty"`
+	// Tags of the entry, if it has any.
+	Tags []string `msgpack:"tags,omitempty"`
 	// One item per key, in request order. Present if the request had `keys`.
 	Entries []CacheGetEntry `msgpack:"entries,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -302,6 +304,8 @@ type CacheGetEntry struct {
 	Version int64 `msgpack:"version,omitempty"`
 	// Present and true if the soft TTL has expired.
 	Stale bool `msgpack:"stale,omitempty"`
+	// Tags of the entry, if it has any.
+	Tags []string `msgpack:"tags,omitempty"`
 }
 
 // CacheHistoryRequest is the request of `cache.history`.
@@ -346,7 +350,8 @@ type CacheSample struct {
 
 // CacheInvalidateRequest is the request of `cache.invalidate`.
 //
-// Deletes all entries of a cache, or those with a key prefix. The cache keeps its settings.
+// Deletes all entries of a cache, or those with a key prefix or a tag. The cache keeps its
+// settings.
 //
 // Permission: `cache.invalidate`. Built-in roles: `admin`, `app`.
 type CacheInvalidateRequest struct {
@@ -354,6 +359,9 @@ type CacheInvalidateRequest struct {
 	Cache string `msgpack:"cache,omitempty"`
 	// Delete only entries whose key starts with this prefix. Default: all keys.
 	Prefix string `msgpack:"prefix,omitempty"`
+	// Delete only entries with any of these tags. The cost does not depend on their number. Not
+	// allowed with `prefix`.
+	Tags []string `msgpack:"tags,omitempty"`
 }
 
 // Method returns "cache.invalidate".
@@ -363,8 +371,8 @@ func (CacheInvalidateRequest) Method() string { return "cache.invalidate" }
 type CacheInvalidateResponse struct {
 	// Always true.
 	OK bool `msgpack:"ok"`
-	// Number of entries deleted.
-	Count int64 `msgpack:"count"`
+	// Number of entries deleted. Absent if the request had `tags`.
+	Count int64 `msgpack:"count,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -431,29 +439,39 @@ type FoundCache struct {
 // `too_large`.
 //
 // Permission: `cache.put`. Built-in roles: `admin`, `app`.
+//
+// Pass exactly one of `key` and `entries`.
 type CachePutRequest struct {
-	// Key of the entry.
-	Key string `msgpack:"key"`
+	// Key of the entry. Requires `value`.
+	Key string `msgpack:"key,omitempty"`
+	// Entries with different keys to store in one request. It is not atomic: an entry that does not
+	// fit the cache fails alone. An invalid or forbidden entry rejects the whole request.
+	Entries []CachePutEntry `msgpack:"entries,omitempty"`
 	// Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by
 	// default) if that is less.
-	Value any `msgpack:"value"`
+	Value any `msgpack:"value,omitempty"`
 	// Name of the cache. Default: `default`.
 	Cache string `msgpack:"cache,omitempty"`
-	// Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`.
+	// Time to live of the entry in milliseconds. Not allowed with `entries`. Default: the cache's
+	// `ttl_ms`.
 	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
 	// Milliseconds until the entry becomes stale. A stale entry is still returned while one client
-	// refreshes it. It must not exceed `ttl_ms`.
+	// refreshes it. It must not exceed `ttl_ms`. Not allowed with `entries`.
 	SoftTTLMs int64 `msgpack:"soft_ttl_ms,omitempty"`
+	// Names by which `cache.invalidate` can delete the entry. They replace its earlier tags. The entry
+	// needs a TTL, which can be the cache's. Not allowed with `entries`.
+	Tags []string `msgpack:"tags,omitempty"`
 	// Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that
-	// the entry does not exist.
+	// the entry does not exist. Not allowed with `entries`.
 	IfVersion *int64 `msgpack:"if_version,omitempty"`
-	// Fail with `exists` if the entry exists.
+	// Fail with `exists` if the entry exists. Not allowed with `entries`.
 	IfAbsent bool `msgpack:"if_absent,omitempty"`
 	// Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted
-	// or invalidated after the token was issued.
+	// or invalidated after the token was issued, or if one of `tags` was invalidated. Not allowed with
+	// `entries`.
 	FillToken string `msgpack:"fill_token,omitempty"`
 	// Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen
-	// under the same `fence_name`.
+	// under the same `fence_name`. Not allowed with `entries`.
 	Fence int64 `msgpack:"fence,omitempty"`
 	// Name under which fencing tokens are compared, usually the name of the lock. The key must contain
 	// a `{tag}`, and the name covers the keys of this cache with that tag. Requires `fence`. Default:
@@ -467,14 +485,42 @@ type CachePutRequest struct {
 // Method returns "cache.put".
 func (CachePutRequest) Method() string { return "cache.put" }
 
+// CachePutEntry is an item of `entries` in CachePutRequest.
+type CachePutEntry struct {
+	// Key of the entry.
+	Key string `msgpack:"key"`
+	// Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by
+	// default) if that is less.
+	Value any `msgpack:"value"`
+	// Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`.
+	TTLMs int64 `msgpack:"ttl_ms,omitempty"`
+	// Milliseconds until the entry becomes stale.
+	SoftTTLMs int64 `msgpack:"soft_ttl_ms,omitempty"`
+	// Tags of the entry.
+	Tags []string `msgpack:"tags,omitempty"`
+}
+
 // CachePutResponse is the response of `cache.put`.
 type CachePutResponse struct {
 	// Always true.
 	OK bool `msgpack:"ok"`
-	// New version of the entry.
-	Version int64 `msgpack:"version"`
+	// New version of the entry. Present if the request had `key`.
+	Version int64 `msgpack:"version,omitempty"`
+	// One result per entry, in request order. Present if the request had `entries`. `ok` is false if
+	// any has a `code`.
+	Results []CachePutResult `msgpack:"results,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
+}
+
+// CachePutResult is an item of `results` in CachePutResponse.
+type CachePutResult struct {
+	// The key from the request.
+	Key string `msgpack:"key"`
+	// New version of the entry, if it was stored.
+	Version int64 `msgpack:"version,omitempty"`
+	// Error code if it was not stored: `too_large` or `full`.
+	Code string `msgpack:"code,omitempty"`
 }
 
 // CacheStatsRequest is the request of `cache.stats`.

@@ -8,6 +8,7 @@
 
 #include "api/contracts/cache_policy.h"
 #include "api/jobset.h"
+#include "api/request.h"
 #include "api/topic_settings.h"
 #include "base/bytes.h"
 
@@ -112,6 +113,7 @@ struct rk_content_entry {
     uint64_t version;
     uint64_t expires_at;
     uint64_t soft_at;
+    struct rk_strings tags;
 };
 
 struct rk_content_fence {

@@ -150,6 +150,7 @@ static void print_limits(struct rk_buf *out, enum rk_op op,
     case RK_KIND_STRINGS:
     case RK_KIND_MESSAGES:
     case RK_KIND_RESOURCES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_HEADERS: rk_buf_append_string(out, " items"); break;
     default:
         if (strstr(info->name, "_ms") != NULL) print_duration(out, rule->max);
@@ -204,6 +205,9 @@ static void print_request_rows(struct rk_buf *out, enum rk_op op, struct rk_rule
         if (info->kind == RK_KIND_RESOURCES)
             print_request_rows(out, op, rk_rules_resource, json_object_get(field, "items"),
                                "resources[].");
+        if (info->kind == RK_KIND_ENTRIES)
+            print_request_rows(out, op, rk_rules_entry, json_object_get(field, "items"),
+                               "entries[].");
         if (rule->field == RK_FIELD_PUBLISH) /* The rest is as in queue.publish. */
             print_request_rows(out, op, (struct rk_rules){rk_item_rules(rule).rules, 3},
                                json_object_get(field, "items"), "publish[].");

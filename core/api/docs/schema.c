@@ -75,6 +75,7 @@ static json_t *field_schema(enum rk_op op, const struct rk_field_rule *rule)
     case RK_KIND_BOOL: return json_pack("{s:s}", "type", "boolean");
     case RK_KIND_VALUE: return json_object();
     case RK_KIND_STRINGS: return list_schema(rule, text_schema(1, RK_NAME_MAX));
+    case RK_KIND_ENTRIES:
     case RK_KIND_MESSAGES:
         return list_schema(rule, request_schema(op, rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return list_schema(rule, request_schema(op, rk_rules_resource));
@@ -203,11 +204,13 @@ static void add_rules(json_t *properties, json_t *required, json_t *all_of, json
             add_json_text(properties, info->name);
         }
         bool is_plain = info->alias_size == 0 && info->kind != RK_KIND_VALUE;
+        bool is_put_value = op == RK_OP_CACHE_PUT && rule->field == RK_FIELD_VALUE;
         if ((rule->flags & RK_RULE_REQUIRED) != 0 && is_plain) {
             json_array_append_new(required, json_string(info->name));
-        } else if ((rule->flags & RK_RULE_REQUIRED) != 0) {
+        } else if ((rule->flags & RK_RULE_REQUIRED) != 0 || is_put_value) {
             json_t *names = json_array();
             add_names(names, info);
+            if (is_put_value) add_names(names, rk_field_info(RK_FIELD_ENTRIES));
             json_array_append_new(all_of, json_pack("{s:o}", "oneOf", names));
         }
         if ((rule->flags & RK_RULE_ONE_OF) != 0) add_names(one_of, info);

@@ -216,12 +216,14 @@ static const uint8_t *take_position(struct rk_position *out, const struct input 
 
 static const uint8_t *take_messages(struct input *input, const struct rk_field_rule *rule,
                                     const uint8_t *at);
+static const uint8_t *take_entries(struct input *input, const struct rk_field_rule *rule,
+                                   const uint8_t *at);
 
+/* item: the message or entry that is being read. */
 RK_TEMPLATE void *member_of(const struct rk_field_rule *rule, struct rk_request *request,
-                            struct rk_message_in *message)
+                            void *item)
 {
-    void *owner =
-        rk_field_owner(rule->field) == RK_OWNER_REQUEST ? (void *)request : message;
+    void *owner = rk_field_owner(rule->field) == RK_OWNER_REQUEST ? (void *)request : item;
     return (uint8_t *)owner + field_infos[rule->field].offset;
 }
 
@@ -253,6 +255,7 @@ RK_TEMPLATE const uint8_t *take_field(void *out, struct input *input,
     case RK_KIND_STRINGS: return take_names(out, input, rule, at);
     case RK_KIND_HEADERS: return take_headers(out, input, rule, at);
     case RK_KIND_MESSAGES: return take_messages(input, rule, at);
+    case RK_KIND_ENTRIES: return take_entries(input, rule, at);
     default: return NULL;
     }
     return is_within(rule, measure) ? at : NULL;
@@ -260,8 +263,7 @@ RK_TEMPLATE const uint8_t *take_field(void *out, struct input *input,
 
 /* Takes the field with that key. False: the list has none, or it was seen before. */
 RK_TEMPLATE bool match(const uint8_t **at, uint64_t *seen, struct input *input,
-                       struct rk_rules list, struct rk_slice key,
-                       struct rk_message_in *message)
+                       struct rk_rules list, struct rk_slice key, void *item)
 {
     /* The loop has one exit, because the compiler does not unroll the code behind an exit.
      */
@@ -277,14 +279,14 @@ RK_TEMPLATE bool match(const uint8_t **at, uint64_t *seen, struct input *input,
         *seen |= UINT64_C(1) << i;
         if (rk_field_is_tracked(rule->field))
             rk_fields_add(input->request->given, rule->field);
-        *at = take_field(member_of(rule, input->request, message), input, rule, *at);
+        *at = take_field(member_of(rule, input->request, item), input, rule, *at);
     }
     return is_found;
 }
 
 /* Fills in defaults. False: a required field is missing, or alternatives are combined. */
 RK_TEMPLATE bool complete(struct rk_rules list, uint64_t seen, struct rk_request *request,
-                          struct rk_message_in *message)
+                          void *item)
 {
     uint64_t required = 0, alternatives = 0, single = 0, plural = 0;
     RK_UNROLLED
@@ -297,7 +299,7 @@ RK_TEMPLATE bool complete(struct rk_rules list, uint64_t seen, struct rk_request
         if (rule->field == RK_FIELD_MESSAGES) plural = bit;
         if (rule->fallback == 0 || (seen & bit) != 0) continue;
         if (field_infos[rule->field].kind == RK_KIND_U64)
-            *(uint64_t *)member_of(rule, request, message) = rule->fallback;
+            *(uint64_t *)member_of(rule, request, item) = rule->fallback;
         else
             required |= bit;
     }
@@ -310,8 +312,8 @@ RK_TEMPLATE bool complete(struct rk_rules list, uint64_t seen, struct rk_request
 #define LIST(rules) ((struct rk_rules){rules, COUNT_OF(rules)})
 
 RK_TEMPLATE const uint8_t *take_object(struct input *input, struct rk_rules own,
-                                       struct rk_rules common,
-                                       struct rk_message_in *message, const uint8_t *at)
+                                       struct rk_rules common, void *item,
+                                       const uint8_t *at)
 {
     const uint8_t *end = input->end;
     uint64_t own_seen = 0, common_seen = 0;
@@ -321,11 +323,11 @@ RK_TEMPLATE const uint8_t *take_object(struct input *input, struct rk_rules own,
         struct rk_slice key = rk_slice_of(at + 1, *at ^ FIXSTR);
         if (key.size > 31 || key.size >= (size_t)(end - at)) return NULL;
         at = key.data + key.size;
-        if (!match(&at, &common_seen, input, common, key, message) &&
-            !match(&at, &own_seen, input, own, key, message))
+        if (!match(&at, &common_seen, input, common, key, item) &&
+            !match(&at, &own_seen, input, own, key, item))
             return NULL;
     }
-    return complete(own, own_seen, input->request, message) ? at : NULL;
+    return complete(own, own_seen, input->request, item) ? at : NULL;
 }
 
 static const uint8_t *take_messages(struct input *input, const struct rk_field_rule *rule,
@@ -340,6 +342,20 @@ static const uint8_t *take_messages(struct input *input, const struct rk_field_r
     for (uint32_t i = 0; i < out->message_count && at != NULL; i++)
         at = take_object(input, LIST(message_rules), (struct rk_rules){NULL, 0},
                          &out->messages[i], at);
+    return at;
+}
+
+static const uint8_t *take_entries(struct input *input, const struct rk_field_rule *rule,
+                                   const uint8_t *at)
+{
+    struct rk_request *out = input->request;
+    at = take_count(&out->entry_count, RK_IN_ARRAY, at, input->end);
+    if (at == NULL || !is_within(rule, out->entry_count)) return NULL;
+    out->entries = rk_arena_calloc(input->arena, out->entry_count, sizeof(*out->entries));
+    if (out->entries == NULL) return NULL;
+    for (uint32_t i = 0; i < out->entry_count && at != NULL; i++)
+        at = take_object(input, LIST(entry_rules), (struct rk_rules){NULL, 0},
+                         &out->entries[i], at);
     return at;
 }
 

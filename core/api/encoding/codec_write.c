@@ -138,6 +138,7 @@ typedef uint8_t *line_writer(uint8_t *at, const uint8_t *limit,
 LINE_WRITER(delivery)
 LINE_WRITER(ack_line)
 LINE_WRITER(entry)
+LINE_WRITER(put_line)
 
 static uint8_t *put_lines(uint8_t *at, const uint8_t *limit, const struct rk_part *part,
                           const struct rk_reply *reply, uint32_t *count)
@@ -146,6 +147,7 @@ static uint8_t *put_lines(uint8_t *at, const uint8_t *limit, const struct rk_par
     line_writer *put = shape == &shape_delivery   ? put_delivery
                        : shape == &shape_ack_line ? put_ack_line
                        : shape == &shape_entry    ? put_entry
+                       : shape == &shape_put_line ? put_put_line
                                                   : NULL;
     const uint8_t *line = rk_part_pointer(part, reply);
     uint32_t left = rk_part_count(part, reply);

@@ -250,9 +250,11 @@ static void note_form(const struct rk_in *in, struct rk_reply *out)
     struct rk_in_walk walk;
     struct rk_in item;
     struct rk_slice key;
+    bool has_count = false;
     rk_in_walk_init(&walk, in);
     while (rk_in_next(&walk, &key, &item)) {
         const struct rk_shape *shape = rk_reply_shape(out->op);
+        has_count |= rk_slice_is_equal(key, RK_SLICE_LITERAL("count"));
         for (uint32_t i = 0; i < shape->count; i++) {
             const struct rk_part *part = &shape->parts[i];
             if (part->when == RK_WHEN_BULK &&
@@ -260,6 +262,8 @@ static void note_form(const struct rk_in *in, struct rk_reply *out)
                 out->is_bulk = true;
         }
     }
+    /* The response to tags has no field of its own. */
+    if (out->op == RK_OP_CACHE_INVALIDATE) out->is_bulk = !has_count;
     bool is_single =
         out->op == RK_OP_QUEUE_CONSUME && !out->is_bulk && out->messages != NULL;
     if (is_single && out->messages[0].id.size > 0) out->message_count = 1;

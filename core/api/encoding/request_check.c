@@ -187,17 +187,18 @@ static enum rk_status check_message(const struct rk_place *place, struct rk_rule
 static enum rk_status check_items(const struct rk_place *place, struct rk_request *request,
                                   const struct rk_field_rule *rule)
 {
-    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
-    uint32_t count = is_messages ? request->message_count : request->resource_count;
-    enum rk_status status = check_count(place, rule, count, "items");
+    enum rk_field_kind kind = rk_rule_info(rule)->kind;
+    const struct rk_items items = rk_request_items(request, kind);
+    enum rk_status status = check_count(place, rule, items.count, "items");
     struct rk_place item = *place;
     if (request->is_bulk || rule->field == RK_FIELD_PUBLISH)
         item.list = rk_rule_info(rule)->name;
-    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
+    for (uint32_t i = 0; status == RK_OK && i < items.count; i++) {
         item.index = i;
-        status = is_messages
+        status = kind == RK_KIND_MESSAGES
                      ? check_message(&item, rk_item_rules(rule), &request->messages[i])
-                     : check_rules(&item, rk_rules_resource, &request->resources[i]);
+                     : check_rules(&item, rk_item_rules(rule),
+                                   items.first + i * items.item_size);
     }
     return status;
 }
@@ -250,6 +251,7 @@ static enum rk_status check_field(const struct rk_place *place,
     case RK_KIND_STRINGS: return check_strings(place, rule, at);
     case RK_KIND_HEADERS: return rk_check_headers(place, rule, at);
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES: return check_items(place, base, rule);
     case RK_KIND_MESSAGE:
         return check_next_step(place, rule, *(struct rk_message_in *const *)at);
@@ -340,6 +342,7 @@ static void note_plural(struct rk_request *request)
     if (request->ids.count > 0) RK_SET(request, IDS);
     if (request->keys.count > 0) RK_SET(request, KEYS);
     if (request->resource_count > 0) RK_SET(request, RESOURCES);
+    if (request->entry_count > 0) RK_SET(request, ENTRIES);
     if (request->message_count == 0) return;
     if (request->op == RK_OP_QUEUE_ACK)
         RK_SET(request, PUBLISH);
@@ -382,30 +385,53 @@ static enum rk_status check_one_of(const struct rk_place *place,
                     names[0], names[1]);
 }
 
-/* Finds a resource that is named twice by way of a table on the stack. */
+static struct rk_slice item_name(const struct rk_request *request, uint32_t at)
+{
+    return request->entry_count != 0 ? request->entries[at].key
+                                     : request->resources[at].resource;
+}
+
+/* Finds a resource or an entry that is named twice by way of a table on the stack. */
 static enum rk_status check_duplicates(const struct rk_place *place,
                                        const struct rk_request *request)
 {
     enum { SLOTS = 2048 };
     _Static_assert(SLOTS > 2 * RK_BATCH_MAX, "the table stays half empty");
     uint16_t slots[SLOTS];
-    if (request->resource_count < 2) return RK_OK;
+    bool is_entries = request->entry_count != 0;
+    uint32_t count = is_entries ? request->entry_count : request->resource_count;
+    if (count < 2) return RK_OK;
     memset(slots, 0, sizeof(slots));
-    for (uint32_t i = 0; i < request->resource_count; i++) {
-        struct rk_slice name = request->resources[i].resource;
+    for (uint32_t i = 0; i < count; i++) {
+        struct rk_slice name = item_name(request, i);
         uint32_t at = rk_hash(name) % SLOTS;
         for (; slots[at] != 0; at = (at + 1) % SLOTS) {
-            if (!rk_slice_is_equal(name, request->resources[slots[at] - 1].resource))
-                continue;
+            if (!rk_slice_is_equal(name, item_name(request, slots[at] - 1u))) continue;
             struct rk_place item = *place;
-            item.list = "resources";
+            item.list = is_entries ? "entries" : "resources";
             item.index = i;
             char quoted[RK_FAULT_QUOTE_SIZE];
-            return rk_fault(&item, RK_EINVAL, "resource",
-                            "%s is a duplicate; list each lock once",
-                            rk_fault_quote(quoted, name));
+            return rk_fault(&item, RK_EINVAL, is_entries ? "key" : "resource",
+                            "%s is a duplicate; list each %s once",
+                            rk_fault_quote(quoted, name), is_entries ? "key" : "lock");
         }
         slots[at] = (uint16_t)(i + 1);
+    }
+    return RK_OK;
+}
+
+static enum rk_status check_soft_ttls(const struct rk_place *place,
+                                      const struct rk_request *request)
+{
+    for (uint32_t i = 0; i < rk_request_key_count(request); i++) {
+        const struct rk_entry_in entry = rk_request_entry(request, i);
+        if (entry.soft_ttl_ms <= entry.ttl_ms || entry.ttl_ms == 0) continue;
+        struct rk_place item = *place;
+        item.list = request->entry_count != 0 ? "entries" : NULL;
+        item.index = i;
+        return rk_fault(&item, RK_ERANGE, "soft_ttl_ms",
+                        "%" PRIu64 " must not be greater than ttl_ms (%" PRIu64 ")",
+                        entry.soft_ttl_ms, entry.ttl_ms);
     }
     return RK_OK;
 }
@@ -463,17 +489,14 @@ static enum rk_status check_jobs(const struct rk_place *place,
 /* What is about more than one field. */
 enum rk_status rk_check_together(const struct rk_place *place, struct rk_request *request)
 {
-    if (request->op == RK_OP_CACHE_PUT && request->soft_ttl_ms > request->ttl_ms &&
-        request->ttl_ms != 0)
-        return rk_fault(place, RK_ERANGE, "soft_ttl_ms",
-                        "%" PRIu64 " must not be greater than ttl_ms (%" PRIu64 ")",
-                        request->soft_ttl_ms, request->ttl_ms);
     if (request->op == RK_OP_LOCK_ACQUIRE && request->max_hold_ms != 0 &&
         request->max_hold_ms < request->min_hold_ms)
         return rk_fault(place, RK_ERANGE, "max_hold_ms",
                         "%" PRIu64 " must not be less than min_hold_ms (%" PRIu64 ")",
                         request->max_hold_ms, request->min_hold_ms);
     enum rk_status status = check_conflict(place, rk_request_conflict(request));
+    if (status == RK_OK && request->op == RK_OP_CACHE_PUT)
+        status = check_soft_ttls(place, request);
     if (status == RK_OK) status = check_jobs(place, request);
     if (status != RK_OK) return status;
     if (request->op == RK_OP_SCHEDULE_SET)

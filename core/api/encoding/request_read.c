@@ -220,13 +220,12 @@ static enum rk_status read_headers(struct read *read, const struct rk_field_rule
 static enum rk_status read_object(struct read *read, const struct rk_in *in,
                                   const struct rk_rules lists[static LISTS], void *item);
 
-/* The items of messages or resources. */
+/* The items of messages, resources or entries. */
 static enum rk_status read_items(struct read *read, const struct rk_field_rule *rule,
                                  const struct rk_in *in)
 {
-    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
-    size_t item_size =
-        is_messages ? sizeof(struct rk_message_in) : sizeof(struct rk_resource_in);
+    enum rk_field_kind kind = rk_rule_info(rule)->kind;
+    size_t item_size = rk_request_items(read->out, kind).item_size;
     const struct rk_rules lists[LISTS] = {rk_item_rules(rule)};
     enum rk_status status = check_list(read, rule, in);
     if (status != RK_OK) return status;
@@ -246,9 +245,12 @@ static enum rk_status read_items(struct read *read, const struct rk_field_rule *
     }
     read->place = outer;
     read->seen = outer_seen;
-    if (is_messages) {
+    if (kind == RK_KIND_MESSAGES) {
         read->out->messages = (struct rk_message_in *)(void *)items;
         read->out->message_count = in->count;
+    } else if (kind == RK_KIND_ENTRIES) {
+        read->out->entries = (struct rk_entry_in *)(void *)items;
+        read->out->entry_count = in->count;
     } else {
         read->out->resources = (struct rk_resource_in *)(void *)items;
         read->out->resource_count = in->count;
@@ -318,6 +320,7 @@ static enum rk_status read_field(struct read *read, const struct rk_field_rule *
     case RK_KIND_STRINGS: return read_strings(read, rule, in, at);
     case RK_KIND_HEADERS: return read_headers(read, rule, in, at);
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES: return read_items(read, rule, in);
     case RK_KIND_MESSAGE: return read_message(read, rule, in, at);
     case RK_KIND_UNIQUE: return read_unique(read, in, base);

@@ -29,17 +29,13 @@ static void write_rules(struct rk_out *out, struct rk_out_map *map, struct rk_ru
 static void write_items(struct rk_out *out, const struct rk_request *request,
                         const struct rk_field_rule *rule)
 {
-    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
-    uint32_t count = is_messages ? request->message_count : request->resource_count;
-    rk_out_list_begin(out, count);
-    for (uint32_t i = 0; i < count; i++) {
+    const struct rk_items items = rk_request_items(request, rk_rule_info(rule)->kind);
+    rk_out_list_begin(out, items.count);
+    for (uint32_t i = 0; i < items.count; i++) {
         struct rk_out_map map;
         rk_out_item(out, i);
         rk_out_map_begin(out, &map, false);
-        if (is_messages)
-            write_rules(out, &map, rk_item_rules(rule), &request->messages[i], 0);
-        else
-            write_rules(out, &map, rk_rules_resource, &request->resources[i], 0);
+        write_rules(out, &map, rk_item_rules(rule), items.first + i * items.item_size, 0);
         rk_out_map_end(out, &map);
     }
     rk_out_list_end(out);
@@ -74,6 +70,7 @@ static void write_field(struct rk_out *out, struct rk_out_map *map,
     case RK_KIND_HEADERS: write_headers(out, at); return;
     case RK_KIND_POSITION: write_position(out, at); return;
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES: write_items(out, base, rule); return;
     case RK_KIND_MESSAGE: {
         struct rk_out_map inner;

@@ -117,6 +117,22 @@ static void replace_messages(struct hasher *hasher, struct rk_message_in **messa
     *messages = copies;
 }
 
+static void replace_entries(struct hasher *hasher, struct rk_request *request)
+{
+    if (request->entry_count == 0) return;
+    struct rk_entry_in *copies =
+        rk_arena_calloc(hasher->arena, request->entry_count, sizeof(*copies));
+    if (copies == NULL) {
+        hasher->is_out_of_memory = true;
+        return;
+    }
+    for (uint32_t i = 0; i < request->entry_count; i++) {
+        copies[i] = request->entries[i];
+        replace_value(hasher, &copies[i].value);
+    }
+    request->entries = copies;
+}
+
 enum rk_status rk_request_fingerprint(uint32_t *out, const struct rk_request *request,
                                       struct rk_arena *arena)
 {
@@ -127,6 +143,7 @@ enum rk_status rk_request_fingerprint(uint32_t *out, const struct rk_request *re
     copy.present &= ~(RK_FIELD_BIT_WAIT_MS | RK_FIELD_BIT_FILL_MS);
     replace_value(&hasher, &copy.value);
     replace_value(&hasher, &copy.filter);
+    replace_entries(&hasher, &copy);
     replace_messages(&hasher, &copy.messages, copy.message_count);
     replace_messages(&hasher, &copy.on_complete, 1);
     replace_messages(&hasher, &copy.on_success, 1);

@@ -117,6 +117,32 @@ static void put_messages(struct rk_buf *out, const struct rk_request *request)
     }
 }
 
+static void put_strings(struct rk_buf *out, const struct rk_strings *strings)
+{
+    rk_buf_varint(out, strings->count);
+    for (uint32_t i = 0; i < strings->count; i++)
+        rk_buf_blob(out, strings->items[i]);
+}
+
+static void put_entries(struct rk_buf *out, const struct rk_request *request)
+{
+    enum { USUAL_PARTS_SIZE = 12 };
+    size_t size = 0;
+    for (uint32_t i = 0; i < request->entry_count; i++)
+        size += request->entries[i].key.size + request->entries[i].value.bytes.size +
+                USUAL_PARTS_SIZE;
+    if (rk_buf_reserve(out, size) != RK_OK) out->is_failed = true;
+    rk_buf_varint(out, request->entry_count);
+    for (uint32_t i = 0; i < request->entry_count; i++) {
+        const struct rk_entry_in *entry = &request->entries[i];
+        rk_buf_blob(out, entry->key);
+        put_value(out, &entry->value);
+        rk_buf_varint(out, entry->ttl_ms);
+        rk_buf_varint(out, entry->soft_ttl_ms);
+        put_strings(out, &entry->tags);
+    }
+}
+
 static void put_list(struct rk_buf *out, const struct rk_field_info *info,
                      const struct rk_request *request)
 {
@@ -124,6 +150,7 @@ static void put_list(struct rk_buf *out, const struct rk_field_info *info,
         (const void *)((const uint8_t *)request + info->offset);
     switch (info->kind) {
     case RK_KIND_MESSAGES: put_messages(out, request); return;
+    case RK_KIND_ENTRIES: put_entries(out, request); return;
     case RK_KIND_RESOURCES:
         rk_buf_varint(out, request->resource_count);
         for (uint32_t i = 0; i < request->resource_count; i++) {
@@ -139,10 +166,7 @@ static void put_list(struct rk_buf *out, const struct rk_field_info *info,
             rk_buf_varint(out, request->due[i].generation);
         }
         return;
-    default:
-        rk_buf_varint(out, strings->count);
-        for (uint32_t i = 0; i < strings->count; i++)
-            rk_buf_blob(out, strings->items[i]);
+    default: put_strings(out, strings);
     }
 }
 
@@ -180,12 +204,15 @@ static uint64_t singles_of(uint64_t fields)
  * lock.acquire is the scope of its owner, in groups of machine version 6 or later. Clients
  * send the message of schedule.set as separate fields. `number` of limit.take identifies
  * the token. `rules` of queue.redrive has the prefixes of the topics that it may write to,
- * since version 16. */
+ * since version 16. `number` marks each group's share of a cache.put for which
+ * rk_request_needs_cache_ttl holds, so that all groups reject it alike. */
 static uint64_t node_fields(enum rk_op op)
 {
     if (op == RK_OP_QUEUE_REDRIVE) return RK_FIELD_BIT_RULES;
     if (op == RK_OP_SCHEDULE_SET) return RK_FIELD_BIT_MESSAGES;
-    return op == RK_OP_LOCK_ACQUIRE || op == RK_OP_LIMIT_TAKE ? RK_FIELD_BIT_NUMBER : 0;
+    return op == RK_OP_LOCK_ACQUIRE || op == RK_OP_LIMIT_TAKE || op == RK_OP_CACHE_PUT
+               ? RK_FIELD_BIT_NUMBER
+               : 0;
 }
 
 void rk_request_encode(struct rk_buf *out, const struct rk_request *request)
@@ -313,6 +340,36 @@ static bool take_messages(struct rk_reader *reader, uint8_t version, struct rk_r
     return true;
 }
 
+static bool take_strings(struct rk_reader *reader, struct rk_strings *out,
+                         struct rk_arena *arena)
+{
+    void *items;
+    if (!take_count(reader, arena, sizeof(*out->items), &out->count, &items)) return false;
+    out->items = items;
+    for (uint32_t i = 0; i < out->count; i++)
+        out->items[i] = rk_read_blob(reader);
+    return true;
+}
+
+static bool take_entries(struct rk_reader *reader, struct rk_request *out,
+                         struct rk_arena *arena)
+{
+    void *items;
+    if (!take_count(reader, arena, sizeof(*out->entries), &out->entry_count, &items))
+        return false;
+    out->entries = items;
+    for (uint32_t i = 0; i < out->entry_count && !reader->is_failed; i++) {
+        struct rk_entry_in *entry = &out->entries[i];
+        entry->key = rk_read_blob(reader);
+        entry->value = take_value(reader);
+        entry->ttl_ms = rk_read_varint(reader);
+        entry->soft_ttl_ms = rk_read_varint(reader);
+        if (!take_strings(reader, &entry->tags, arena)) return false;
+        if (entry->tags.count > RK_TAGS_MAX) reader->is_failed = true;
+    }
+    return true;
+}
+
 /* False: no memory. */
 static bool take_list(struct rk_reader *reader, const struct rk_field_info *info,
                       struct rk_request *out, struct rk_arena *arena)
@@ -340,13 +397,8 @@ static bool take_list(struct rk_reader *reader, const struct rk_field_info *info
             out->due[i].generation = rk_read_varint(reader);
         }
         return true;
-    default:
-        if (!take_count(reader, arena, sizeof(*strings->items), &strings->count, &items))
-            return false;
-        strings->items = items;
-        for (uint32_t i = 0; i < strings->count; i++)
-            strings->items[i] = rk_read_blob(reader);
-        return true;
+    case RK_KIND_ENTRIES: return take_entries(reader, out, arena);
+    default: return take_strings(reader, strings, arena);
     }
 }
 
@@ -464,6 +516,10 @@ rk_request_decode(struct rk_request *out, struct rk_slice bytes, struct rk_arena
     }
     status = rk_reader_check(&reader, true);
     if (status == RK_OK && version == VERSION_MORE_PARTS && !has_more_parts(out))
+        status = RK_EPROTO;
+    if (status == RK_OK && op == RK_OP_CACHE_PUT &&
+        ((out->entry_count == 0 && !rk_fields_have(fields, RK_FIELD_VALUE)) ||
+         out->tags.count > RK_TAGS_MAX))
         status = RK_EPROTO;
     if (status == RK_OK) restore_single(out);
     return status;

@@ -42,7 +42,8 @@ uint32_t rk_cache_key_hash(struct rk_slice cache, struct rk_slice key)
 
 void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache)
 {
-    size_t bytes = RK_CACHE_BYTES + cache->name_size + cache->prefix_floors.size;
+    size_t bytes = RK_CACHE_BYTES + cache->name_size + cache->prefix_floors.size +
+                   cache->tag_floors.count * sizeof(struct rk_tag_floor);
     if (cache->floors.is_used) bytes += RK_FLOORS * 8; /* as all versions count them */
     if (cache->ghosts != NULL) bytes += RK_CACHE_GHOSTS * 8;
     rk_object_count(machine, &cache->object, (uint32_t)bytes);
@@ -58,6 +59,7 @@ enum rk_status rk_cache_enter(struct rk_machine *machine, struct rk_slice name, 
     cache->node.key = rk_cache_name(cache);
     cache->bytes_max = RK_CACHE_BYTES_MAX;
     rk_map_init(&cache->entries);
+    rk_map_init(&cache->tags);
     for (int i = 0; i < RK_CACHE_QUEUES; i++) {
         rk_list_init(&cache->queues[i]);
         rk_list_init(&cache->purged[i]);
@@ -90,11 +92,21 @@ uint32_t rk_entry_cost(size_t key_size, size_t value_size)
                       (value_size + 15) / 16 * 16);
 }
 
-enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
-                              struct rk_slice value, uint64_t id, struct rk_entry **out)
+void rk_entry_count(struct rk_machine *machine, struct rk_entry *entry)
 {
-    struct rk_entry *entry = rk_calloc(1, sizeof(*entry) + key.size);
+    uint32_t bytes = rk_entry_cost(rk_entry_key(entry).size, entry->value_size);
+    if (entry->is_tagged) bytes += rk_tag_links_cost(rk_entry_tag_count(entry));
+    rk_object_count(machine, &entry->object, bytes);
+}
+
+enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
+                              struct rk_slice value, bool is_tagged, uint64_t id,
+                              struct rk_entry **out)
+{
+    struct rk_entry *entry =
+        rk_calloc(1, sizeof(*entry) + key.size + (is_tagged ? sizeof(void *) : 0));
     if (entry == NULL) return RK_ENOMEM;
+    entry->is_tagged = is_tagged;
     if (key.size != 0) memcpy(entry->key, key.data, key.size);
     entry->node.key = rk_slice_of(entry->key, key.size);
     entry->value = rk_blob_new(value);
@@ -107,7 +119,7 @@ enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
         rk_free(entry);
         return status;
     }
-    rk_object_count(machine, &entry->object, rk_entry_cost(key.size, value.size));
+    rk_entry_count(machine, entry);
     *out = entry;
     return RK_OK;
 }
@@ -169,9 +181,11 @@ static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *
     struct rk_cache *cache = entry->cache;
     enum rk_status status = rk_object_touch(machine, &entry->object);
     if (status == RK_OK && needs_floor)
-        status = rk_cache_raise_floor(machine, cache, rk_entry_key(entry), entry->version);
+        status = rk_cache_raise_floor(machine, cache, rk_entry_key(entry),
+                                      rk_entry_floor(entry));
     if (status == RK_OK && !rk_list_is_empty(&cache->sweeps))
         status = rk_cache_sweeps_count(machine, cache, entry, apply->now);
+    if (status == RK_OK && entry->is_tagged) status = rk_entry_untag(machine, entry);
     if (status != RK_OK) return status;
     if (version != 0) rk_cache_tell(apply, cache, rk_entry_key(entry), version);
     rk_cache_sample_remove(entry);
@@ -181,8 +195,7 @@ static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *
     rk_list_remove(&entry->queue_link);
     cache->queue_bytes[entry->queue] -= entry->object.bytes;
     rk_object_leave(machine, &entry->object);
-    rk_blob_leave(entry->value);
-    rk_free(entry);
+    rk_entry_free(&entry->object);
     return RK_OK;
 }
 

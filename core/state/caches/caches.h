@@ -14,6 +14,7 @@
 #include "state/fences/fences.h"
 #include "state/caches/floors.h"
 #include "state/caches/prefix_floors.h"
+#include "state/caches/tag_floors.h"
 #include "state/kernel/names.h"
 #include "state/kernel/object.h"
 #include "state/kernel/ranks.h"
@@ -33,6 +34,8 @@ enum {
     /* Logical bytes beside names and values, near what the allocator gives: version 1. */
     RK_CACHE_BYTES = 1024,
     RK_ENTRY_BYTES = 320,
+    RK_TAG_BYTES = 256,
+    RK_TAG_LINK_BYTES = 32,
 };
 
 /* Stored in records. An entry moves only to a later one, which sweeps rely on. */
@@ -65,7 +68,7 @@ struct rk_cache {
     uint8_t policy;         /* enum rk_cache_policy */
     bool has_chosen_policy; /* by cache.configure, since machine version 24 */
     uint8_t indexing;       /* enum rk_indexing */
-    uint64_t order;         /* the last one given to an entry */
+    uint64_t order;         /* the last one given to an entry or tag */
     uint64_t evicted, expired;
     uint32_t evictions;      /* counts what entered the ghosts */
     uint64_t floor_all;      /* no token from before it is valid */
@@ -74,6 +77,7 @@ struct rk_cache {
     struct rk_ghost *ghosts; /* RK_CACHE_GHOSTS, or NULL */
     struct rk_floors floors;
     struct rk_prefix_floors prefix_floors;
+    struct rk_tag_floors tag_floors;
 
     /* Derived. */
     struct rk_map entries;
@@ -84,6 +88,9 @@ struct rk_cache {
     struct rk_names index;                  /* of caches_index.c, which owns its nodes */
     uint64_t indexed_count;
     struct rk_name_node *discarded; /* the nodes of purged entries */
+    struct rk_map tags;             /* those that are neither invalidated nor purged */
+    uint64_t tag_bytes;             /* of those that are not purged */
+    uint64_t tag_count;             /* of all */
 
     /* Of this node only: never in records. */
     uint64_t hits, misses;
@@ -119,8 +126,20 @@ struct rk_entry {
     unsigned queue : 2;      /* enum rk_cache_queue */
     unsigned frequency : 2;  /* touches since it entered or was looked at for eviction */
     unsigned is_indexed : 1; /* derived: the index has or had a node for it */
+    unsigned is_tagged : 1;  /* for its whole life; see caches_tags.c */
     uint16_t sample;         /* its position among the cache's samples, from 1; 0: none */
     uint8_t key[];
+};
+
+struct rk_tag {
+    struct rk_object object; /* first */
+    struct rk_map_node node; /* its key points to `name` */
+    struct rk_cache *cache;
+    uint64_t order;             /* the cache's, when the tag was made */
+    uint64_t invalidated_index; /* in the log; 0: it is valid */
+    uint64_t invalidated_at;
+    struct rk_list links; /* derived: to its entries, in the order in which they were put */
+    uint8_t name[];
 };
 
 struct rk_caches {
@@ -147,7 +166,7 @@ static inline struct rk_slice rk_cache_name(const struct rk_cache *cache)
 static inline uint64_t rk_cache_bytes(const struct rk_cache *cache)
 {
     return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN] +
-           cache->queue_bytes[RK_CACHE_COUNTERS];
+           cache->queue_bytes[RK_CACHE_COUNTERS] + cache->tag_bytes;
 }
 static inline bool rk_cache_evicts(const struct rk_cache *cache)
 {
@@ -181,11 +200,13 @@ static inline bool rk_entry_is_expired(const struct rk_entry *entry, uint64_t no
 RK_MUST_CHECK enum rk_status rk_cache_enter(struct rk_machine *machine,
                                             struct rk_slice name, uint64_t id,
                                             struct rk_cache **out);
-/* Makes an entry without cache, order or queue; copies key and value. RK_ENOMEM. */
+/* Makes an entry without cache, order, queue or tags; copies key and value. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
-                                            struct rk_slice value, uint64_t id,
-                                            struct rk_entry **out);
-uint32_t rk_entry_cost(size_t key_size, size_t value_size);
+                                            struct rk_slice value, bool is_tagged,
+                                            uint64_t id, struct rk_entry **out);
+uint32_t rk_entry_cost(size_t key_size, size_t value_size); /* without tags */
+/* Counts the logical bytes of the entry as it is now. */
+void rk_entry_count(struct rk_machine *machine, struct rk_entry *entry);
 /* Takes it out of its cache, leaves and frees it; its version becomes a floor. Near caches
  * are told to drop what is not above `version`; 0: they are told otherwise. The cache is
  * touched already. RK_ENOMEM. */
@@ -250,6 +271,46 @@ RK_MUST_CHECK enum rk_status rk_entry_sweep(struct rk_machine *machine,
 /* RK_OP_CACHE_DROP */
 enum rk_status rk_cache_drop(struct rk_machine *machine, struct rk_apply *apply);
 
+/* --- caches_tags.c */
+
+static inline uint32_t rk_tag_cost(size_t name_size)
+{
+    return (uint32_t)(RK_TAG_BYTES + (name_size + 15) / 16 * 16);
+}
+/* What so many tags add to their entry. */
+static inline uint32_t rk_tag_links_cost(uint32_t count)
+{
+    return count != 0 ? (count + 1) * RK_TAG_LINK_BYTES : 0;
+}
+/* What these tags add to an entry, and to a cache that lacks some. It may be NULL. */
+uint64_t rk_tags_cost(const struct rk_cache *cache, struct rk_strings names);
+uint32_t rk_entry_tag_count(const struct rk_entry *entry);
+/* `names` has space for all of the entry's tags. The texts are lent. */
+struct rk_strings rk_entry_tags(const struct rk_entry *entry, struct rk_slice *names);
+/* The lowest index of a fill token that may replace the entry. */
+uint64_t rk_entry_floor(const struct rk_entry *entry);
+/* Invalidates the request's tags in a touched cache. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_invalidate_tags(struct rk_machine *machine,
+                                                      struct rk_apply *apply,
+                                                      struct rk_cache *cache);
+
+/* The other functions need an entry with is_tagged. */
+
+/* Its tag that was invalidated first, or NULL. */
+const struct rk_tag *rk_entry_invalid_tag(const struct rk_entry *entry);
+/* Replaces the tags of a touched entry in a queue with 1 to RK_TAGS_MAX. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_entry_tag(struct rk_machine *machine,
+                                          struct rk_entry *entry, struct rk_strings names);
+/* The entry is about to be freed. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_entry_untag(struct rk_machine *machine,
+                                            struct rk_entry *entry);
+void rk_entry_tags_free(struct rk_entry *entry);
+void rk_entry_tags_relink(struct rk_entry *entry); /* after it was moved */
+void rk_entry_tags_encode(struct rk_buf *out, const struct rk_entry *entry);
+RK_MUST_CHECK enum rk_status rk_entry_tags_restore(struct rk_machine *machine,
+                                                   struct rk_reader *body,
+                                                   struct rk_entry *entry);
+
 /* --- caches_sweep.c */
 
 /* Entries with the request's prefix are gone from now on, and leave one after the other.
@@ -275,6 +336,7 @@ RK_MUST_CHECK enum rk_status rk_caches_retire(struct rk_machine *machine,
 static inline bool rk_entry_is_gone(const struct rk_entry *entry, uint64_t now)
 {
     return rk_entry_is_expired(entry, now) ||
+           (entry->is_tagged && rk_entry_invalid_tag(entry) != NULL) ||
            (!rk_list_is_empty(&entry->cache->sweeps) && rk_entry_is_swept(entry));
 }
 
@@ -356,7 +418,8 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
 void rk_caches_init(struct rk_caches *caches);
 void rk_caches_fini(struct rk_caches *caches);
 extern const struct rk_op_handler rk_cache_handlers[];
-extern const struct rk_object_class rk_cache_classes[], rk_sweep_classes[];
+extern const struct rk_object_class rk_cache_classes[], rk_sweep_classes[],
+    rk_tag_classes[];
 
 /* Defragmentation: see rk_object_class.relocate. */
 void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object);

@@ -1,6 +1,7 @@
 /* Caches that go, by themselves or because somebody says so; as topics do, see
  * queues_gone.c. */
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "state/caches/caches.h"
 
@@ -10,7 +11,8 @@ enum { PASS_MAX = 64 };
 static uint64_t activity_of(const struct rk_cache *cache)
 {
     return 1 + cache->order + cache->evicted + cache->expired + cache->floor_all +
-           rk_prefix_floors_highest(&cache->prefix_floors);
+           rk_prefix_floors_highest(&cache->prefix_floors) +
+           rk_tag_floors_highest(&cache->tag_floors);
 }
 
 static bool is_configured(const struct rk_cache *cache)
@@ -62,6 +64,8 @@ void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t
 {
     rk_cache_samples_clear(cache);
     rk_map_fini(&cache->entries);
+    rk_map_fini(&cache->tags);
+    cache->tag_bytes = 0;
     rk_cache_index_discard(cache);
     for (int i = 0; i < RK_CACHE_QUEUES; i++) {
         rk_list_splice_back(&cache->purged[i], &cache->queues[i]);
@@ -74,6 +78,7 @@ void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t
 enum rk_status rk_entry_sweep(struct rk_machine *machine, struct rk_entry *entry)
 {
     enum rk_status status = rk_object_touch(machine, &entry->object);
+    if (status == RK_OK && entry->is_tagged) status = rk_entry_untag(machine, entry);
     if (status != RK_OK) return status;
     rk_list_remove(&entry->queue_link);
     rk_cache_index_release(entry->cache, 1);
@@ -111,6 +116,8 @@ static uint64_t floor_of(const struct rk_cache *cache)
     uint64_t floor = rk_floors_highest(&cache->floors);
     uint64_t prefix_floor = rk_prefix_floors_highest(&cache->prefix_floors);
     if (floor < prefix_floor) floor = prefix_floor;
+    uint64_t tag_floor = rk_tag_floors_highest(&cache->tag_floors);
+    if (floor < tag_floor) floor = tag_floor;
     return floor > cache->floor_all ? floor : cache->floor_all;
 }
 
@@ -121,6 +128,7 @@ static enum rk_status cache_remove(struct rk_machine *machine, struct rk_apply *
 {
     struct rk_gone *gone = &machine->gone;
     enum rk_status status = cache->mark == 0 ? pass_on(machine, cache) : RK_OK;
+    RK_ASSERT(cache->tag_count == 0);
     if (status == RK_OK) status = rk_cache_sweeps_end(machine, apply, cache);
     if (status == RK_OK) status = rk_object_touch(machine, &cache->object);
     if (status != RK_OK) return status;
@@ -178,6 +186,7 @@ static void renew(struct rk_machine *machine, struct rk_cache *cache, uint64_t f
     cache->floor_all = floor;
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
+    rk_tag_floors_fini(&cache->tag_floors);
     rk_free(cache->ghosts);
     cache->ghosts = NULL;
     cache->evictions = 0;

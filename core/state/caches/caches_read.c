@@ -81,14 +81,21 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
     if (reply->entries == NULL) return RK_ENOMEM;
     reply->entry_count = count;
     const struct rk_entry *last = NULL;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         last = read_one(machine, cache, keys[i], now, &reply->entries[i]);
+        if (last == NULL || !last->is_tagged) continue;
+        struct rk_slice *names =
+            rk_arena_alloc(arena, rk_entry_tag_count(last) * sizeof(*names));
+        if (names == NULL) return RK_ENOMEM;
+        reply->entries[i].tags = rk_entry_tags(last, names);
+    }
     const struct rk_entry_out *first = &reply->entries[0];
     if (request->is_bulk) return RK_OK;
     reply->found = first->found;
     reply->stale = first->stale;
     reply->value = first->value;
     reply->version = first->version;
+    reply->tags = first->tags;
     if (last != NULL && rk_entry_expires_at(last) != 0)
         reply->ttl_ms = rk_entry_expires_at(last) - now;
     if (last != NULL && last->soft_at > now) reply->lease_ms = last->soft_at - now;

@@ -77,12 +77,14 @@ static void cache_encode(const struct rk_machine *machine, const struct rk_objec
     ghosts_encode(out, cache);
     /* The record ends with the last of these fields that is in use. */
     const struct rk_prefix_floors *prefixes = &cache->prefix_floors;
-    bool has_prefixes = prefixes->size != 0 || cache->indexing != RK_INDEXING_NONE;
+    bool has_index = cache->indexing != RK_INDEXING_NONE || cache->tag_floors.count != 0;
+    bool has_prefixes = prefixes->size != 0 || has_index;
     bool has_purged = cache->purged_order != 0 || has_prefixes;
     if (cache->mark != 0 || has_purged) rk_buf_varint(out, cache->mark);
     if (has_purged) rk_buf_varint(out, cache->purged_order);
     if (has_prefixes) rk_buf_blob(out, rk_slice_of(prefixes->records, prefixes->size));
-    if (cache->indexing != RK_INDEXING_NONE) rk_buf_u8(out, cache->indexing);
+    if (has_index) rk_buf_u8(out, cache->indexing);
+    if (cache->tag_floors.count != 0) rk_tag_floors_encode(out, &cache->tag_floors);
 }
 
 static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -114,6 +116,9 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     struct rk_slice prefixes = has_prefixes ? rk_read_blob(body) : RK_SLICE_EMPTY;
     bool has_index = rk_reader_left(body) != 0; /* since machine version 21 */
     if (has_index) cache->indexing = rk_read_u8(body);
+    bool has_tags = rk_reader_left(body) != 0; /* since machine version 25 */
+    if (status == RK_OK && has_tags)
+        status = rk_tag_floors_decode(&cache->tag_floors, body);
     if (status == RK_OK && has_prefixes && (prefixes.size != 0 || !has_index))
         status = rk_prefix_floors_restore(&cache->prefix_floors, prefixes);
     if (status == RK_OK) status = rk_reader_check(body, true);
@@ -123,7 +128,7 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     if (status != RK_OK) return status;
     if (cache->policy > RK_CACHE_NO_EVICTION || cache->bytes_max < RK_CACHE_BYTES_MIN ||
         cache->purged_order > cache->order || cache->indexing > RK_INDEXING_COMPLETE ||
-        has_index != (cache->indexing != RK_INDEXING_NONE))
+        has_index != (cache->indexing != RK_INDEXING_NONE || has_tags))
         return RK_EPROTO;
     rk_cache_count(machine, cache);
     return RK_OK;
@@ -137,6 +142,8 @@ void rk_cache_free(struct rk_object *object)
     rk_cache_index_release(cache, UINT64_MAX);
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
+    rk_tag_floors_fini(&cache->tag_floors);
+    rk_map_fini(&cache->tags);
     rk_array_fini(&cache->samples);
     rk_free(cache->ghosts);
     rk_free(cache);
@@ -157,6 +164,7 @@ static void entry_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_blob(out, rk_entry_key(entry));
     rk_record_value(machine, out, rk_slice_of(entry->value, entry->value_size),
                     entry->value);
+    if (entry->is_tagged) rk_entry_tags_encode(out, entry);
 }
 
 static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -170,13 +178,14 @@ static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader
     uint8_t frequency = rk_read_u8(body);
     struct rk_slice key = rk_read_blob(body);
     struct rk_slice value = rk_read_blob(body);
-    enum rk_status status = rk_reader_check(body, true);
+    bool is_tagged = rk_reader_left(body) != 0; /* since machine version 25 */
+    enum rk_status status = rk_reader_check(body, false);
     if (status != RK_OK) return status;
     if (key.size > RK_NAME_MAX || encoding > RK_ENCODING_RAW || queue >= RK_CACHE_QUEUES ||
         frequency > RK_CACHE_FREQUENCY_MAX || numbers[1] == 0)
         return RK_EPROTO;
     struct rk_entry *entry;
-    status = rk_entry_enter(machine, key, value, id, &entry);
+    status = rk_entry_enter(machine, key, value, is_tagged, id, &entry);
     if (status != RK_OK) return status;
     entry->restored.cache_id = numbers[0];
     entry->order = numbers[1];
@@ -187,12 +196,14 @@ static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader
     entry->queue = queue & 3u;
     entry->frequency = RK_MUTANT(recency_not_restored) ? 0 : frequency & 3u;
     *out = &entry->object;
-    return RK_OK;
+    if (is_tagged) status = rk_entry_tags_restore(machine, body, entry);
+    return status == RK_OK ? rk_reader_check(body, true) : status;
 }
 
 void rk_entry_free(struct rk_object *object)
 {
     struct rk_entry *entry = RK_CONTAINER(object, struct rk_entry, object);
+    if (entry->is_tagged) rk_entry_tags_free(entry);
     rk_blob_leave(entry->value);
     rk_free(entry);
 }

@@ -11,6 +11,7 @@ void rk_entry_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_map(&to->cache->entries, &to->node, &from->node);
     rk_relink_list(&to->queue_link, &from->queue_link);
     rk_cache_sample_relink(to);
+    if (to->is_tagged) rk_entry_tags_relink(to);
     rk_cache_sweeps_relink(to, from);
     rk_cache_index_relocate(move, to);
 }
@@ -21,7 +22,8 @@ void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)
     from->entries.slots = rk_relocate_bytes(move, from->entries.slots);
     from->floors.few = rk_relocate_bytes(move, from->floors.few);
     from->prefix_floors.records = rk_relocate_bytes(move, from->prefix_floors.records);
-    if (from->entries.count > RK_RELOCATE_REFERRERS_MAX || !rk_list_is_empty(&from->sweeps))
+    if (from->entries.count > RK_RELOCATE_REFERRERS_MAX ||
+        !rk_list_is_empty(&from->sweeps) || from->tag_count != 0)
         return;
     for (int i = 0; i < RK_CACHE_QUEUES; i++)
         if (!rk_list_is_empty(&from->purged[i])) return;

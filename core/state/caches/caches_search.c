@@ -19,7 +19,7 @@ static void show_entry(void *context, struct rk_map_node *node)
 {
     const struct scan *scan = context;
     const struct rk_entry *entry = RK_CONTAINER(node, struct rk_entry, node);
-    if (rk_entry_is_expired(entry, scan->now)) return;
+    if (rk_entry_is_gone(entry, scan->now)) return;
     const struct rk_entry_hit hit = {.key = rk_entry_key(entry),
                                      .version = entry->version,
                                      .size = entry->value_size,

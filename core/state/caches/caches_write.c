@@ -12,7 +12,9 @@ enum { KEY_EVENTS_MAX = 256 };
 
 /* What a write leaves in the entry. */
 struct content {
+    struct rk_slice key;
     struct rk_value value;
+    struct rk_strings tags; /* of a put; cache.add keeps those of the entry */
     uint64_t expires_at;
     uint64_t soft_at;
     bool is_counter; /* that must not be evicted */
@@ -54,10 +56,10 @@ static void time_entry(struct rk_machine *machine, struct rk_entry *entry,
 }
 
 static enum rk_status entry_new(struct rk_machine *machine, struct rk_cache *cache,
-                                struct rk_slice key, struct rk_slice value,
-                                struct rk_entry **out)
+                                const struct content *content, struct rk_entry **out)
 {
-    enum rk_status status = rk_entry_enter(machine, key, value, 0, out);
+    enum rk_status status = rk_entry_enter(machine, content->key, content->value.bytes,
+                                           content->tags.count != 0, 0, out);
     if (status != RK_OK) return status;
     (*out)->cache = cache;
     status = rk_map_insert(&cache->entries, &(*out)->node);
@@ -80,8 +82,7 @@ static enum rk_status entry_replace(struct rk_machine *machine, struct rk_entry 
     entry->value_size = (uint32_t)value.size;
     uint64_t *bytes = &entry->cache->queue_bytes[entry->queue];
     *bytes -= entry->object.bytes;
-    rk_object_count(machine, &entry->object,
-                    rk_entry_cost(entry->node.key.size, value.size));
+    rk_entry_count(machine, entry);
     *bytes += entry->object.bytes;
     return RK_OK;
 }
@@ -90,20 +91,21 @@ static enum rk_status entry_replace(struct rk_machine *machine, struct rk_entry 
 static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
                             struct rk_cache *cache, const struct content *content)
 {
-    struct rk_slice key = apply->request->key;
-    struct rk_entry *entry = rk_entry_find(cache, key);
+    struct rk_entry *entry = rk_entry_find(cache, content->key);
     enum rk_status status = RK_OK;
-    bool ends_counter = entry != NULL && entry->queue == RK_CACHE_COUNTERS &&
-                        apply->request->op != RK_OP_CACHE_ADD;
-    if (entry != NULL && (ends_counter || rk_entry_is_gone(entry, apply->now))) {
+    bool changes_kind = entry != NULL && apply->request->op != RK_OP_CACHE_ADD &&
+                        (entry->queue == RK_CACHE_COUNTERS ||
+                         entry->is_tagged != (content->tags.count != 0));
+    if (entry != NULL && (changes_kind || rk_entry_is_gone(entry, apply->now))) {
         if (rk_entry_is_expired(entry, apply->now)) cache->expired++;
         status = rk_entry_remove(machine, apply, entry, 0);
         entry = NULL;
     }
     if (status == RK_OK)
-        status = entry == NULL
-                     ? entry_new(machine, cache, key, content->value.bytes, &entry)
-                     : entry_replace(machine, entry, content->value.bytes);
+        status = entry == NULL ? entry_new(machine, cache, content, &entry)
+                               : entry_replace(machine, entry, content->value.bytes);
+    if (status == RK_OK && content->tags.count != 0)
+        status = rk_entry_tag(machine, entry, content->tags);
     if (status != RK_OK) return status;
     if (content->is_counter && entry->queue != RK_CACHE_COUNTERS)
         rk_cache_admit_counter(entry);
@@ -117,30 +119,26 @@ static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
     return rk_cache_shrink(machine, apply, cache, entry);
 }
 
-static bool has_size(struct rk_apply *apply, const struct rk_cache *cache,
-                     size_t value_size)
+static bool has_size(struct rk_reply *reply, const struct rk_cache *cache, uint64_t cost)
 {
     uint64_t share = cache != NULL ? cache->bytes_max : RK_CACHE_BYTES_MAX;
-    uint64_t cost = rk_entry_cost(apply->request->key.size, value_size);
     if (cost <= share / RK_CACHE_ITEM_DIVISOR) return true;
-    (void)rk_refuse(apply->reply, RK_ERROR(ENTRY_SIZE), (unsigned long long)cost,
+    (void)rk_refuse(reply, RK_ERROR(ENTRY_SIZE), (unsigned long long)cost,
                     (unsigned long long)(share / RK_CACHE_ITEM_DIVISOR));
     return false;
 }
 
 /* The key's old entry counts as free space even if it has expired: the write removes it. */
-static bool has_space(struct rk_apply *apply, const struct rk_cache *cache,
-                      size_t value_size)
+static bool has_space(struct rk_reply *reply, const struct rk_cache *cache,
+                      struct rk_slice key, uint64_t cost)
 {
-    if (cache == NULL || rk_cache_evicts(cache)) return has_size(apply, cache, value_size);
-    const struct rk_entry *old = rk_entry_find(cache, apply->request->key);
+    if (cache == NULL || rk_cache_evicts(cache)) return has_size(reply, cache, cost);
+    const struct rk_entry *old = rk_entry_find(cache, key);
     uint64_t freed = old != NULL ? old->object.bytes : 0;
-    uint64_t cost = rk_entry_cost(apply->request->key.size, value_size);
     if (cost <= freed) return true; /* also above a limit that was lowered */
-    if (!has_size(apply, cache, value_size)) return false;
+    if (!has_size(reply, cache, cost)) return false;
     if (rk_cache_bytes(cache) - freed + cost <= cache->bytes_max) return true;
-    (void)rk_refuse(apply->reply, RK_ERROR(CACHE_FULL),
-                    (unsigned long long)rk_cache_bytes(cache),
+    (void)rk_refuse(reply, RK_ERROR(CACHE_FULL), (unsigned long long)rk_cache_bytes(cache),
                     (unsigned long long)cache->bytes_max);
     return false;
 }
@@ -154,10 +152,11 @@ bool rk_machine_may_fill(const struct rk_machine *machine, struct rk_slice cache
     const struct rk_entry *entry = cache != NULL ? rk_entry_find(cache, key) : NULL;
     uint64_t floor = cache != NULL ? rk_cache_floor(cache, key) : machine->gone.cache_floor;
     if (RK_MUTANT(void_token_taken)) return true;
-    return floor <= index && (entry == NULL || entry->version <= index);
+    return floor <= index && (entry == NULL || rk_entry_floor(entry) <= index);
 }
 
-static bool has_token(const struct rk_machine *machine, struct rk_apply *apply)
+static bool has_token(const struct rk_machine *machine, struct rk_apply *apply,
+                      const struct rk_cache *cache)
 {
     const struct rk_request *request = apply->request;
     if (!RK_HAS(request, FILL_TOKEN)) return true;
@@ -170,9 +169,17 @@ static bool has_token(const struct rk_machine *machine, struct rk_apply *apply)
     bool is_void = token.key_hash != rk_cache_key_hash(name, request->key) ||
                    token.history != machine->history ||
                    !rk_machine_may_fill(machine, name, request->key, token.index);
-    if (!is_void) return true;
-    (void)rk_refuse(apply->reply, RK_ERROR(FILL_VOID));
-    return false;
+    if (is_void) {
+        (void)rk_refuse(apply->reply, RK_ERROR(FILL_VOID));
+        return false;
+    }
+    for (uint32_t i = 0; cache != NULL && i < request->tags.count; i++) {
+        if (!rk_tag_floors_void(&cache->tag_floors, request->tags.items[i], token.index))
+            continue;
+        (void)rk_refuse(apply->reply, RK_ERROR(TAG_VOID));
+        return false;
+    }
+    return true;
 }
 
 static bool has_version(struct rk_apply *apply, const struct rk_entry *live)
@@ -199,14 +206,68 @@ static bool may_put(const struct rk_machine *machine, struct rk_apply *apply,
                         (unsigned long long)live->version);
         return false;
     }
-    return has_version(apply, live) && has_token(machine, apply) &&
-           has_space(apply, cache, request->value.bytes.size);
+    return has_version(apply, live) && has_token(machine, apply, cache);
+}
+
+static bool fits(struct rk_reply *reply, const struct rk_cache *cache,
+                 const struct rk_entry_in *in)
+{
+    uint64_t cost = rk_entry_cost(in->key.size, in->value.bytes.size);
+    if (in->tags.count != 0) cost += rk_tags_cost(cache, in->tags);
+    return has_space(reply, cache, in->key, cost);
+}
+
+static enum rk_status put_entry(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_cache *cache, const struct rk_entry_in *in)
+{
+    bool has_ttl = in->ttl_ms != 0 || RK_HAS(apply->request, TTL_MS);
+    uint64_t ttl_ms = has_ttl ? in->ttl_ms : cache->ttl_ms;
+    const struct content content = {
+        .key = in->key,
+        .value = in->value,
+        .tags = in->tags,
+        .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
+        .soft_at = in->soft_ttl_ms != 0 ? apply->now + in->soft_ttl_ms : 0,
+    };
+    return store(machine, apply, cache, &content);
+}
+
+static enum rk_status put_batch(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_reply *reply = apply->reply, refusal = {.op = RK_OP_CACHE_PUT};
+    struct rk_cache *cache;
+    enum rk_status status = cache_ensure(machine, rk_cache_name_of(request), &cache);
+    if (status != RK_OK) return status;
+    if (cache == NULL) return refuse_cache(apply);
+    reply->results =
+        rk_arena_calloc(apply->arena, request->entry_count, sizeof(*reply->results));
+    if (reply->results == NULL) return RK_ENOMEM;
+    for (uint32_t i = 0; status == RK_OK && i < request->entry_count; i++) {
+        struct rk_result *result = &reply->results[reply->result_count++];
+        result->id = request->entries[i].key;
+        if (fits(&refusal, cache, &request->entries[i])) {
+            result->version = apply->index;
+            status = put_entry(machine, apply, cache, &request->entries[i]);
+        } else {
+            result->status = refusal.status;
+        }
+    }
+    reply->is_bulk = true;
+    reply->ok = refusal.status == RK_OK;
+    reply->version = 0;
+    return status;
 }
 
 enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
     struct rk_slice name = rk_cache_name_of(request);
+    struct rk_cache *cache = rk_cache_find(machine, name);
+    if ((rk_request_needs_cache_ttl(request) || RK_HAS(request, NUMBER)) &&
+        (cache == NULL || cache->ttl_ms == 0))
+        return rk_refuse(apply->reply, RK_ERROR(TAGS_NEED_TTL));
+    if (request->entry_count != 0) return put_batch(machine, apply);
     bool is_passed;
     enum rk_status status =
         rk_fence_check(machine, apply, RK_FENCE_CACHE, name, request->key, &is_passed);
@@ -216,19 +277,13 @@ enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply)
     if (machine->version >= RK_SAFEGUARDS_VERSION && RK_HAS(request, FENCE_NAME) &&
         rk_tag_of_name(request->key).size == 0)
         return rk_refuse(apply->reply, RK_ERROR(UNTAGGED_KEY));
-    struct rk_cache *cache = rk_cache_find(machine, name);
-    if (!may_put(machine, apply, cache)) return RK_OK;
+    const struct rk_entry_in in = rk_request_entry(request, 0);
+    if (!may_put(machine, apply, cache) || !fits(apply->reply, cache, &in)) return RK_OK;
     status = cache_ensure(machine, name, &cache);
     if (status != RK_OK) return status;
     if (cache == NULL) return refuse_cache(apply);
 
-    uint64_t ttl_ms = RK_HAS(request, TTL_MS) ? request->ttl_ms : cache->ttl_ms;
-    struct content content = {
-        .value = request->value,
-        .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
-        .soft_at = request->soft_ttl_ms != 0 ? apply->now + request->soft_ttl_ms : 0,
-    };
-    status = store(machine, apply, cache, &content);
+    status = put_entry(machine, apply, cache, &in);
     cache->fills += rk_machine_is_counting(machine) && RK_HAS(request, FILL_TOKEN);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_CACHE, name, request->key);
@@ -292,7 +347,9 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
     char text[24];
     int size = snprintf(text, sizeof(text), "%lld", (long long)number);
     bool is_counter = rk_cache_keeps_counters(machine, cache);
-    if (!has_space(apply, cache, (size_t)size) ||
+    uint64_t cost = rk_entry_cost(request->key.size, (size_t)size) +
+                    rk_tag_links_cost(live != NULL ? rk_entry_tag_count(live) : 0);
+    if (!has_space(apply->reply, cache, request->key, cost) ||
         (is_counter && !may_add_counter(apply, cache)))
         return RK_OK;
     enum rk_status status = cache_ensure(machine, name, &cache);
@@ -301,6 +358,7 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
 
     uint64_t ttl_ms = RK_HAS(request, TTL_MS) ? request->ttl_ms : cache->ttl_ms;
     struct content content = {
+        .key = request->key,
         .value = {rk_slice_of(text, (size_t)size), RK_ENCODING_JSON},
         .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
         .is_counter = is_counter,
@@ -446,6 +504,7 @@ static enum rk_status void_tokens(struct rk_machine *machine, const struct rk_ap
     } else {
         cache->floor_all = apply->index;
         rk_prefix_floors_fini(&cache->prefix_floors);
+        rk_tag_floors_fini(&cache->tag_floors);
     }
     rk_cache_count(machine, cache);
     return status;
@@ -470,6 +529,8 @@ enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *
     if (status != RK_OK) return status;
     apply->reply->ok = true;
     if (cache == NULL) return RK_OK;
+    apply->reply->is_bulk = apply->request->tags.count != 0;
+    if (apply->reply->is_bulk) return rk_cache_invalidate_tags(machine, apply, cache);
     status = void_tokens(machine, apply, cache);
     if (status != RK_OK) return status;
     struct rk_slice prefix = apply->request->prefix;

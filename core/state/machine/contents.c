@@ -236,6 +236,7 @@ static enum rk_status entry_give(const struct rk_entry *entry, rk_content_take *
                                  void *context)
 {
     if (rk_entry_is_purged(entry) || rk_entry_is_gone(entry, 0)) return RK_OK;
+    struct rk_slice tags[RK_TAGS_MAX];
     const struct rk_content content = {
         .kind = RK_CONTENT_ENTRY,
         .name = rk_cache_name(entry->cache),
@@ -244,7 +245,8 @@ static enum rk_status entry_give(const struct rk_entry *entry, rk_content_take *
         .encoding = entry->encoding,
         .entry = {.version = entry->version,
                   .expires_at = rk_entry_expires_at(entry),
-                  .soft_at = entry->soft_at},
+                  .soft_at = entry->soft_at,
+                  .tags = rk_entry_tags(entry, tags)},
     };
     return take(context, &content);
 }

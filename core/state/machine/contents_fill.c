@@ -211,17 +211,23 @@ static enum rk_status entry_fill(struct rk_machine *machine,
 {
     struct rk_cache *cache = rk_cache_find(machine, content->name);
     struct rk_entry *entry = NULL;
+    const struct rk_strings tags = content->entry.tags;
     if (cache == NULL || content->key.size > RK_NAME_MAX ||
-        content->encoding > RK_ENCODING_RAW || content->value.size > UINT32_MAX)
+        content->encoding > RK_ENCODING_RAW || content->value.size > UINT32_MAX ||
+        tags.count > RK_TAGS_MAX)
         return RK_ERANGE;
+    for (uint32_t i = 0; i < tags.count; i++)
+        if (tags.items[i].size > RK_NAME_MAX) return RK_ERANGE;
     if (rk_entry_find(cache, content->key) != NULL) return RK_OK;
     enum rk_status status =
-        rk_entry_enter(machine, content->key, content->value, 0, &entry);
+        rk_entry_enter(machine, content->key, content->value, tags.count != 0, 0, &entry);
     if (status != RK_OK) return status;
     entry->cache = cache;
     status = rk_map_insert(&cache->entries, &entry->node);
     if (status != RK_OK) return status;
     rk_cache_admit(cache, entry);
+    if (tags.count != 0) status = rk_entry_tag(machine, entry, tags);
+    if (status != RK_OK) return status;
     cache_grow(cache, entry);
     entry->version = content->entry.version;
     entry->soft_at = content->entry.soft_at;

@@ -371,12 +371,17 @@ static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *m
     growth->purpose = RK_FOR_MOVING;
 }
 
-static uint64_t entry_bytes(const struct rk_request *request)
+/* The tags that a given cache has are free. Without one, all count, because earlier
+ * requests in flight may remove them. */
+static uint64_t entry_bytes(const struct rk_request *request, uint32_t at,
+                            const struct rk_cache *cache)
 {
     enum { COUNTER_SIZE = 24 };
-    return rk_entry_cost(request->key.size, request->op == RK_OP_CACHE_ADD
-                                                ? COUNTER_SIZE
-                                                : request->value.bytes.size);
+    const struct rk_entry_in in = rk_request_entry(request, at);
+    return rk_entry_cost(in.key.size, request->op == RK_OP_CACHE_ADD
+                                          ? COUNTER_SIZE
+                                          : in.value.bytes.size) +
+           (in.tags.count != 0 ? rk_tags_cost(cache, in.tags) : 0);
 }
 
 static void grow_by_cache_write(struct rk_growth *growth, const struct rk_machine *machine,
@@ -388,7 +393,8 @@ static void grow_by_cache_write(struct rk_growth *growth, const struct rk_machin
         if (cache != NULL) growth->purpose = RK_FOR_FREEING;
         return;
     }
-    growth->bytes += entry_bytes(request);
+    for (uint32_t i = 0; i < rk_request_key_count(request); i++)
+        growth->bytes += entry_bytes(request, i, NULL);
     bool is_counter =
         request->op == RK_OP_CACHE_ADD && rk_cache_keeps_counters(machine, cache);
     growth->is_evictable = !is_counter && (cache == NULL || rk_cache_evicts(cache));
@@ -464,7 +470,7 @@ static void name_of(struct rk_growth *growth, const struct rk_op_info *info,
         return;
     case RK_NAMES_CACHE:
         growth->cache = request->cache;
-        growth->name = request->keys.count != 0 ? request->keys.items[0] : request->key;
+        growth->name = rk_request_key(request, 0);
         return;
     case RK_NAMES_NAME: growth->name = request->name; return;
     case RK_NAMES_IDS: return; /* the topic of the message counts */
@@ -496,7 +502,8 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
                        const struct rk_request *request, struct rk_growth *out)
 {
     const struct rk_op_info *info = rk_op_info(request->op);
-    uint64_t line_count = request->ids.count + request->message_count + request->keys.count;
+    uint64_t line_count = request->ids.count + request->message_count +
+                          request->keys.count + request->entry_count;
     *out = (struct rk_growth){.purpose = purpose_of(info)};
     name_of(out, info, request);
     if (request->report_duplicates) line_count *= 2;
@@ -556,10 +563,13 @@ bool rk_machine_is_neutral(const struct rk_machine *machine,
     }
     if (request->op != RK_OP_CACHE_PUT && request->op != RK_OP_CACHE_ADD) return false;
     const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
-    const struct rk_entry *entry =
-        cache != NULL ? rk_entry_find(cache, request->key) : NULL;
-    return entry != NULL && !RK_HAS(request, FENCE) &&
-           entry_bytes(request) <= entry->object.bytes;
+    for (uint32_t i = 0; i < rk_request_key_count(request); i++) {
+        const struct rk_entry *entry =
+            cache != NULL ? rk_entry_find(cache, rk_request_key(request, i)) : NULL;
+        if (entry == NULL || entry_bytes(request, i, cache) > entry->object.bytes)
+            return false;
+    }
+    return !RK_HAS(request, FENCE);
 }
 
 void rk_machine_check_growth(struct rk_machine *machine)

@@ -101,17 +101,18 @@ static const struct rk_op_handler machine_handlers[] = {
 };
 
 static const struct rk_object_class *const class_tables[] = {
-    rk_token_classes,    rk_audit_classes,        rk_dedup_classes,
-    rk_fence_classes,    rk_queue_classes,        rk_publish_dedup_classes,
-    rk_job_classes,      rk_job_drop_classes,     rk_cache_classes,
-    rk_sweep_classes,    rk_session_classes,      rk_lock_classes,
-    rk_schedule_classes, rk_route_table_classes,  rk_backup_hold_classes,
-    rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
-    rk_flow_classes,     rk_quota_classes,        rk_definition_classes,
-    rk_segment_classes,  rk_run_classes,          rk_archive_classes,
-    rk_pack_classes,     rk_calendar_classes,     rk_last_backup_classes,
-    rk_jobset_classes,   rk_set_row_classes,      rk_forwarding_classes,
-    rk_set_key_classes,  rk_limiter_classes,      rk_set_marker_classes,
+    rk_token_classes,       rk_audit_classes,    rk_dedup_classes,
+    rk_fence_classes,       rk_queue_classes,    rk_publish_dedup_classes,
+    rk_job_classes,         rk_job_drop_classes, rk_cache_classes,
+    rk_sweep_classes,       rk_tag_classes,      rk_session_classes,
+    rk_lock_classes,        rk_schedule_classes, rk_route_table_classes,
+    rk_backup_hold_classes, rk_source_classes,   rk_outbox_entry_classes,
+    rk_watermark_classes,   rk_flow_classes,     rk_quota_classes,
+    rk_definition_classes,  rk_segment_classes,  rk_run_classes,
+    rk_archive_classes,     rk_pack_classes,     rk_calendar_classes,
+    rk_last_backup_classes, rk_jobset_classes,   rk_set_row_classes,
+    rk_forwarding_classes,  rk_set_key_classes,  rk_limiter_classes,
+    rk_set_marker_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */

@@ -127,6 +127,9 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
     case RK_OBJECT_ENTRY:
         return account_of(machine, RK_HOLDS_CACHES, rk_cache_name(AS(rk_entry)->cache),
                           rk_entry_key(AS(rk_entry)));
+    case RK_OBJECT_TAG:
+        return account_of(machine, RK_HOLDS_CACHES, rk_cache_name(AS(rk_tag)->cache),
+                          AS(rk_tag)->node.key);
     case RK_OBJECT_LOCK: return lock_account(machine, RK_HOLDS_LOCKS, AS(rk_lock));
     case RK_OBJECT_GRANT:
         if (AS(rk_grant)->hold_count == 0) return 0;
@@ -246,6 +249,7 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_SET_KEYS, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_MARKERS, RK_HOLDS_MESSAGES},
         {RK_OBJECT_ENTRY, RK_HOLDS_CACHES},
+        {RK_OBJECT_TAG, RK_HOLDS_CACHES},
         {RK_OBJECT_LOCK, RK_HOLDS_LOCKS},
         {RK_OBJECT_GRANT, RK_HOLDS_LOCKS},
         {RK_OBJECT_WAIT, RK_HOLDS_LOCKS},

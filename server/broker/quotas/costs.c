@@ -4,6 +4,7 @@
 #include "api/contracts/dead_letter.h"
 #include "api/contracts/outbox.h"
 #include "base/alloc.h"
+#include "base/hash.h"
 #include "base/slot.h"
 #include "state/routes.h"
 
@@ -17,6 +18,8 @@ enum {
     MEMBER_KEY_BYTES = 40,
     MEMBER_HASH_BYTES = 8,
     COUNTER_BYTES = 24,
+    TAG_BYTES = 256,
+    TAG_LINK_BYTES = 32,
 };
 
 static uint64_t padded(uint64_t size)
@@ -195,25 +198,80 @@ static bool charge_jobset(struct write *write, const struct rk_request *request)
                         stored(bytes, 0));
 }
 
-static uint64_t value_size_of(const struct rk_request *request)
+static uint64_t entry_bytes(uint64_t value_size, struct rk_strings tags)
 {
-    return padded(request->op == RK_OP_CACHE_ADD ? COUNTER_BYTES
-                                                 : request->value.bytes.size);
+    return padded(value_size) + (tags.count != 0 ? (tags.count + 1) * TAG_LINK_BYTES : 0);
 }
 
-static bool charge_entry(struct write *write, const struct rk_request *request)
+static bool charge_name(struct write *write, const struct rk_request *request,
+                        struct rk_slice name, struct rk_amount cost)
 {
-    uint64_t size = ITEM_BYTES + padded(request->key.size) + value_size_of(request);
-    int32_t rule =
-        rk_quota_rules_match(&write->module->rules, request->cache, request->key);
+    int32_t rule = rk_quota_rules_match(&write->module->rules, request->cache, name);
+    return charge_rules(write, rule, RK_SLICE_EMPTY, cost);
+}
+
+/* The hashes of tags that were charged. A collision only charges one of them again. */
+struct charged_tags {
+    uint64_t hashes[RK_BATCH_MAX];
+    uint32_t count; /* in use */
+};
+
+static bool is_new_tag(struct charged_tags *charged, struct rk_slice tag)
+{
+    uint64_t hash = rk_hash(tag), *slot = &charged->hashes[hash % charged->count];
+    bool is_new = *slot != hash;
+    *slot = hash;
+    return is_new;
+}
+
+/* old: the entry that the write replaces, or NULL. */
+static bool charge_entry(struct write *write, const struct rk_request *request, uint32_t at,
+                         const struct rk_entry_out *old, struct charged_tags *charged)
+{
+    const struct rk_entry_in in = rk_request_entry(request, at);
+    bool is_put = request->op == RK_OP_CACHE_PUT;
+    uint64_t bytes = entry_bytes(is_put ? in.value.bytes.size : COUNTER_BYTES, in.tags);
+    struct rk_amount cost = stored(ITEM_BYTES + padded(in.key.size) + bytes, 1);
+    if (old != NULL) {
+        uint64_t before = entry_bytes(old->value.bytes.size, old->tags);
+        cost = stored(is_put && bytes > before ? bytes - before : 0, 0);
+    }
+    bool is_ok = charge_name(write, request, in.key, cost);
+    for (uint32_t i = 0; is_ok && i < in.tags.count; i++) {
+        struct rk_slice tag = in.tags.items[i];
+        if (is_new_tag(charged, tag) && (old == NULL || !rk_strings_have(old->tags, tag)))
+            is_ok =
+                charge_name(write, request, tag, stored(TAG_BYTES + padded(tag.size), 1));
+    }
+    return is_ok;
+}
+
+/* old: what a read has found for each key, or NULL. */
+static bool charge_entries(struct write *write, const struct rk_request *request,
+                           const struct rk_entry_out *old)
+{
+    struct charged_tags charged;
+    charged.count = request->entry_count != 0 ? RK_BATCH_MAX : RK_TAGS_MAX;
+    memset(charged.hashes, 0, charged.count * sizeof(*charged.hashes));
+    for (uint32_t i = 0; i < rk_request_key_count(request); i++)
+        if (!charge_entry(write, request, i, old != NULL && old[i].found ? &old[i] : NULL,
+                          &charged))
+            return false;
+    return true;
+}
+
+static bool charge_cache(struct write *write, const struct rk_request *request)
+{
     write->area = RK_QUOTA_CACHES;
-    return charge_rules(write, rule, RK_SLICE_EMPTY, stored(size, 1));
+    return charge_entries(write, request, NULL);
 }
 
-uint64_t rk_write_entry_growth(const struct write *write, uint64_t old_size)
+void rk_write_charge_replacing(struct write *write, const struct rk_entry_out *old)
 {
-    uint64_t before = padded(old_size), after = value_size_of(write->request);
-    return write->op == RK_OP_CACHE_PUT && after > before ? after - before : 0;
+    for (uint32_t i = 0; i < write->charge_count; i++)
+        write->charges[i].cost = stored(0, 0);
+    /* It can lack memory only for a quota that was set after the write arrived. */
+    (void)charge_entries(write, write->request, old);
 }
 
 static bool charge_locks(struct write *write, const struct rk_request *request)
@@ -271,7 +329,7 @@ rk_write_charger *rk_write_charger_of(const struct rk_request *request)
     case RK_OP_QUEUE_REDRIVE: return charge_redrive;
     case RK_OP_JOBSET_OPEN: return charge_jobset;
     case RK_OP_CACHE_PUT:
-    case RK_OP_CACHE_ADD: return charge_entry;
+    case RK_OP_CACHE_ADD: return charge_cache;
     case RK_OP_LOCK_ACQUIRE: return charge_locks;
     default: return NULL;
     }

@@ -54,18 +54,23 @@ static void look_up_lock(struct write *write)
     start(write, &request, on_lock);
 }
 
-static void on_entry(void *context, const struct rk_reply *entry)
+static void on_entry(void *context, const struct rk_reply *reply)
 {
     struct write *write = ended(context);
-    if (entry->status == RK_OK && entry->found)
-        set_cost(write, rk_write_entry_growth(write, entry->value.bytes.size));
+    if (reply->status == RK_OK &&
+        reply->entry_count == rk_request_key_count(write->request))
+        rk_write_charge_replacing(write, reply->entries);
 }
 
 static void look_up_entry(struct write *write)
 {
+    struct rk_slice keys[RK_BATCH_MAX];
     struct rk_request request;
     rk_request_init(&request, RK_OP_CACHE_GET);
-    request.keys = (struct rk_strings){&write->request->key, 1};
+    request.keys = (struct rk_strings){keys, rk_request_key_count(write->request)};
+    for (uint32_t i = 0; i < request.keys.count; i++)
+        keys[i] = rk_request_key(write->request, i);
+    request.is_bulk = true;
     request.cache = write->request->cache;
     request.consistency = RK_CONSISTENCY_LINEARIZABLE;
     RK_SET(&request, KEYS);

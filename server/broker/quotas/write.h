@@ -68,8 +68,8 @@ bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes, bool is_memb
 bool rk_ack_may_grow(const struct rk_request *request);
 /* Charges a held delivery for its first `count` messages only. */
 void rk_write_charge_first(struct write *write, uint32_t count);
-/* What a cache write adds if it replaces a value of this size. */
-uint64_t rk_write_entry_growth(const struct write *write, uint64_t old_size);
+/* Charges a held cache write anew, given what a read has found for each of its keys. */
+void rk_write_charge_replacing(struct write *write, const struct rk_entry_out *old);
 /* Whether a quota with limits covers the topic. */
 bool rk_quotas_cover(const struct rk_quotas_module *module, struct rk_slice topic);
 

@@ -77,10 +77,9 @@ static enum rk_status route_ids(struct rk_node *node, const struct rk_request *r
 
 static uint32_t route_keys(const struct rk_node *node, const struct rk_request *request)
 {
-    if (request->keys.count == 0) return rk_slot_map_group(&node->slots, request->key);
-    uint32_t group = rk_slot_map_group(&node->slots, request->keys.items[0]);
-    for (uint32_t i = 1; i < request->keys.count; i++)
-        if (rk_slot_map_group(&node->slots, request->keys.items[i]) != group)
+    uint32_t group = rk_slot_map_group(&node->slots, rk_request_key(request, 0));
+    for (uint32_t i = 1; i < rk_request_key_count(request); i++)
+        if (rk_slot_map_group(&node->slots, rk_request_key(request, i)) != group)
             return RK_ROUTE_MANY;
     return group;
 }
@@ -170,7 +169,34 @@ static uint32_t group_of_line(const struct rk_node *node, const struct rk_reques
         if (slot_of_id(request->ids.items[line], &slot) != RK_OK) return 1;
         return node->slots.group[slot];
     }
-    return rk_slot_map_group(&node->slots, request->keys.items[line]);
+    return rk_slot_map_group(&node->slots, rk_request_key(request, line));
+}
+
+/* Replaces an array with a copy of the part's items. False: no memory. */
+static bool pick(struct rk_arena *arena, void *array, uint32_t *count, size_t size,
+                 const struct rk_gather_part *part)
+{
+    const uint8_t *all;
+    if (*count == 0) return true;
+    memcpy(&all, array, sizeof(all));
+    uint8_t *items = rk_arena_alloc(arena, part->place_count * size);
+    if (items == NULL) return false;
+    for (uint32_t i = 0; i < part->place_count; i++)
+        memcpy(items + i * size, all + part->places[i] * size, size);
+    memcpy(array, &items, sizeof(items));
+    *count = part->place_count;
+    return true;
+}
+
+static bool share_pick(struct rk_arena *arena, struct rk_request *share,
+                       const struct rk_gather_part *part)
+{
+    struct rk_strings *const lists[] = {&share->ids, &share->keys, &share->results};
+    if (rk_request_needs_cache_ttl(share)) RK_SET(share, NUMBER); /* see request_log.c */
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        if (!pick(arena, &lists[i]->items, &lists[i]->count, sizeof(struct rk_slice), part))
+            return false;
+    return pick(arena, &share->entries, &share->entry_count, sizeof(*share->entries), part);
 }
 
 static enum rk_status deal_lines(struct rk_node *node, struct rk_gather **out,
@@ -178,37 +204,30 @@ static enum rk_status deal_lines(struct rk_node *node, struct rk_gather **out,
 {
     struct rk_loop *loop = node->loop;
     bool has_ids = rk_op_info(request->op)->group == RK_GROUP_ID;
-    const struct rk_strings *lines = has_ids ? &request->ids : &request->keys;
+    uint32_t line_count = has_ids ? request->ids.count : rk_request_key_count(request);
+    uint32_t *groups = rk_arena_alloc(&loop->replies, line_count * sizeof(*groups));
     uint32_t counts[RK_HOST_GROUPS_MAX + 1] = {0};
     uint32_t part_count = 0;
-    for (uint32_t i = 0; i < lines->count; i++)
-        part_count += counts[group_of_line(node, request, i)]++ == 0;
+    if (groups == NULL) return RK_ENOMEM;
+    for (uint32_t i = 0; i < line_count; i++) {
+        groups[i] = group_of_line(node, request, i);
+        part_count += counts[groups[i]]++ == 0;
+    }
     struct rk_gather *gather = *out = gather_new(node, part_count);
     if (gather == NULL) return RK_ENOMEM;
-    gather->line_count = lines->count;
-    uint32_t part = 0;
+    gather->line_count = line_count;
+    uint32_t at = 0;
     for (uint32_t id = 1; id <= loop->group_count; id++) {
         if (counts[id] == 0) continue;
         struct rk_request share = *request;
-        struct rk_slice *items = /* the lines, and then their results */
-            rk_arena_alloc(&loop->replies, 2 * sizeof(*items) * counts[id]);
-        uint32_t *places = rk_malloc(counts[id] * sizeof(*places));
-        gather->parts[part].places = places;
-        if (items == NULL || places == NULL) return RK_ENOMEM;
-        uint32_t count = 0;
-        for (uint32_t i = 0; i < lines->count; i++) {
-            if (group_of_line(node, request, i) != id) continue;
-            items[count] = lines->items[i];
-            if (request->results.count != 0)
-                items[counts[id] + count] = request->results.items[i];
-            places[count++] = i;
-        }
-        gather->parts[part].place_count = count;
-        if (request->results.count != 0)
-            share.results = (struct rk_strings){items + count, count};
-        *(has_ids ? &share.ids : &share.keys) = (struct rk_strings){items, count};
+        struct rk_gather_part *part = &gather->parts[at];
+        part->places = rk_malloc(counts[id] * sizeof(*part->places));
+        if (part->places == NULL) return RK_ENOMEM;
+        for (uint32_t i = 0; i < line_count; i++)
+            if (groups[i] == id) part->places[part->place_count++] = i;
+        if (!share_pick(&loop->replies, &share, part)) return RK_ENOMEM;
         enum rk_status status =
-            part_start(gather, part++, node->groups[id].of, &share, deadline_ms);
+            part_start(gather, at++, node->groups[id].of, &share, deadline_ms);
         if (status != RK_OK) return status;
     }
     return RK_OK;
@@ -294,7 +313,7 @@ void rk_node_gather(struct rk_node *node, uint64_t number, const struct rk_reque
     }
     gather->call = call;
     gather->limit = request->limit;
-    gather->is_bulk = request->is_bulk;
+    gather->is_bulk = request->is_bulk || request->tags.count != 0;
     call->gather = gather;
 }
 

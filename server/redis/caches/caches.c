@@ -109,8 +109,10 @@ static void call_put(struct rk_cache_call *call)
 static void call_end(struct rk_cache_call *call)
 {
     struct rk_redis_caches *caches = call->caches;
-    for (uint32_t i = 0; i < call->part_count; i++)
+    for (uint32_t i = 0; i < call->part_count; i++) {
         if (call->parts[i].eval != 0) rk_redis_forget(caches->redis, call->parts[i].eval);
+        if (call->parts[i].round != NULL) rk_cache_tags_abandon(&call->parts[i]);
+    }
     if (call->scan != 0) rk_redis_forget(caches->redis, call->scan);
     rk_free(call->batch);
     rk_free(call->removals.items);
@@ -128,6 +130,8 @@ static void respond(struct rk_redis_caches *caches, uint64_t number,
         rk_cache_clears_swept(caches, reply->status);
     else if (number == RK_CACHE_LOAD_NUMBER)
         rk_caches_index_loaded(caches, reply->status);
+    else if (number == RK_CACHE_RECLAIM_NUMBER)
+        rk_cache_reclaim_found(caches, reply);
     else
         caches->io.reply(caches->io.context, number, reply);
 }
@@ -227,7 +231,8 @@ static enum rk_status call_fill(struct rk_cache_call *call,
     call->request.first_unanswered = request->first_unanswered;
     call->request.fingerprint = request->fingerprint;
     call->request.traffic = request->traffic;
-    uint32_t count = call->request.keys.count != 0 ? call->request.keys.count : 1;
+    bool is_by_tags = request->op == RK_OP_CACHE_INVALIDATE && request->tags.count != 0;
+    uint32_t count = is_by_tags ? request->tags.count : rk_request_key_count(request);
     call->parts = rk_arena_calloc(&call->arena, count, sizeof(*call->parts));
     call->entries = rk_arena_calloc(&call->arena, count, sizeof(*call->entries));
     call->results = rk_arena_calloc(&call->arena, count, sizeof(*call->results));
@@ -237,7 +242,7 @@ static enum rk_status call_fill(struct rk_cache_call *call,
     for (uint32_t i = 0; i < count; i++) {
         call->parts[i].call = call;
         call->parts[i].key =
-            call->request.keys.count != 0 ? call->request.keys.items[i] : call->request.key;
+            is_by_tags ? call->request.tags.items[i] : rk_request_key(&call->request, i);
     }
     return RK_OK;
 }
@@ -404,6 +409,7 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
     rk_cache_figures_run(caches, now);
     rk_cache_counting_run(caches, now);
     rk_cache_clears_run(caches, now);
+    rk_cache_reclaim_run(caches, now);
     rk_caches_index_run(caches, now);
     rk_caches_timer_set(caches);
 }
@@ -439,6 +445,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_init(&caches->keys[i]);
     rk_buf_init(&caches->text);
+    rk_buf_init(&caches->reclaim.due);
     rk_cache_figures_init(caches);
     rk_cache_usage_init(caches);
     rk_caches_index_init(caches);
@@ -502,6 +509,7 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_fini(&caches->keys[i]);
     rk_buf_fini(&caches->text);
+    rk_buf_fini(&caches->reclaim.due);
     rk_free(caches->node);
     rk_free(caches->prefix);
     rk_free(caches->channel);

@@ -6,7 +6,8 @@
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
     rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[],
-    rk_lua_cache_release[], rk_lua_cache_fence[];
+    rk_lua_cache_release[], rk_lua_cache_fence[], rk_lua_cache_tag_keep[],
+    rk_lua_cache_tag_invalidate[];
 
 void rk_cache_scripts_init(struct rk_redis_caches *caches)
 {
@@ -22,6 +23,10 @@ void rk_cache_scripts_init(struct rk_redis_caches *caches)
     caches->barrier = RK_REDIS_SCRIPT(cache_barrier);
     caches->release = RK_REDIS_SCRIPT(cache_release);
     caches->fence = RK_REDIS_SCRIPT(cache_fence);
+    caches->tag_keep = RK_REDIS_SCRIPT(cache_tag_keep);
+    caches->tag_invalidate = RK_REDIS_SCRIPT(cache_tag_invalidate);
+    rk_redis_script_init(&caches->tag_keep);
+    rk_redis_script_init(&caches->tag_invalidate);
     rk_redis_script_init(&caches->fence);
     rk_redis_script_init(&caches->release);
     rk_redis_script_init(&caches->barrier);
@@ -36,42 +41,55 @@ void rk_cache_scripts_init(struct rk_redis_caches *caches)
     rk_redis_script_init(&caches->add);
 }
 
+static struct rk_redis_ask ask_of(struct rk_cache_part *part, rk_redis_done *done)
+{
+    const struct rk_cache_call *call = part->call;
+    uint64_t now = part->asked_ms = rk_redis_caches_now();
+    bool is_write = rk_op_info(call->request.op)->is_write;
+    return (struct rk_redis_ask){
+        .done = done,
+        .context = part,
+        .deadline_ms = call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
+        .may_repeat = !is_write || call->client.size != 0 ||
+                      call->request.op == RK_OP_CACHE_TOUCH || call->clear.task_id != 0,
+        .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
+        .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
+        .reply_size = (uint32_t)part->withheld_size,
+        .wait_replicas = is_write ? call->caches->wait : 0};
+}
+
+static bool note_sent(struct rk_cache_part *part, uint64_t id)
+{
+    part->eval = id;
+    if (id == 0) {
+        rk_cache_call_fail(part->call, RK_EBUSY, NULL,
+                           "too many Redis commands are in flight; retry later");
+        return false;
+    }
+    part->call->open_count++;
+    return true;
+}
+
 bool rk_cache_script_eval(struct rk_cache_part *part, struct rk_redis_script *script,
                           const struct rk_slice *keys, uint32_t key_count,
                           const struct rk_slice *args, uint32_t arg_count,
                           rk_redis_done *done)
 {
-    struct rk_cache_call *call = part->call;
-    struct rk_redis_caches *caches = call->caches;
-    uint64_t now = rk_redis_caches_now();
-    bool is_write = rk_op_info(call->request.op)->is_write;
-    struct rk_redis_eval eval = {
-        .script = script,
-        .keys = keys,
-        .key_count = key_count,
-        .args = args,
-        .arg_count = arg_count,
-        .ask = {.done = done,
-                .context = part,
-                .deadline_ms =
-                    call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
-                .may_repeat = !is_write || call->client.size != 0 ||
-                              call->request.op == RK_OP_CACHE_TOUCH ||
-                              call->clear.task_id != 0,
-                .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
-                .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
-                .reply_size = (uint32_t)part->withheld_size,
-                .wait_replicas = is_write ? caches->wait : 0},
-    };
-    part->asked_ms = now;
-    part->eval = rk_redis_eval(caches->redis, &eval);
-    if (part->eval == 0) {
-        rk_cache_call_fail(call, RK_EBUSY, NULL,
-                           "too many Redis commands are in flight; retry later");
-        return false;
-    }
-    call->open_count++;
-    return true;
+    const struct rk_redis_eval eval = {.script = script,
+                                       .keys = keys,
+                                       .key_count = key_count,
+                                       .args = args,
+                                       .arg_count = arg_count,
+                                       .ask = ask_of(part, done)};
+    return note_sent(part, rk_redis_eval(part->call->caches->redis, &eval));
+}
+
+bool rk_cache_part_send(struct rk_cache_part *part, const struct rk_slice *args,
+                        uint32_t count, rk_redis_done *done)
+{
+    const struct rk_redis_command command = {
+        .args = args, .arg_count = count, .key = args[1], .ask = ask_of(part, done)};
+    return note_sent(part, rk_redis_send(part->call->caches->redis, &command));
 }
 
 bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *script,

@@ -71,7 +71,9 @@ static void on_begun(void *context, const struct rk_redis_result *result)
     if (!rk_cache_part_came(part, result)) {
         rk_cache_call_check(call);
     } else if (result->reply->elements < REPLY_END) {
-        rk_cache_put_send(call, rk_cache_reply_number(result->reply, HIGHEST));
+        call->fenced.highest = rk_cache_reply_number(result->reply, HIGHEST);
+        rk_cache_put_send(part);
+        rk_cache_call_check(call);
     } else {
         call->fenced.older_put =
             rk_arena_copy(&call->arena, rk_cache_reply_text(result->reply, OLDER_PUT));
@@ -89,7 +91,6 @@ void rk_cache_fence_begin(struct rk_cache_call *call)
     RK_ASSERT(rk_cache_tag_key(call).size != 0 && call->fenced.id == 0);
     call->fenced.id = ++call->caches->last_reader;
     step_send(call, "begin", rk_cache_tag_key(call), on_begun);
-    rk_cache_call_check(call);
 }
 
 /* If this fails, the next holder removes the registration, or it expires. */

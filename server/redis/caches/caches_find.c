@@ -28,24 +28,31 @@ static void find_answer(struct rk_cache_call *call)
         rk_entry_found_print(out, shown++ == 0, &hit);
     }
     rk_buf_append_string(out, "]");
-    if (call->scan_node <= rk_redis_node_count(call->caches->redis))
-        rk_buf_printf(out, ",\"after\":\"%" PRIu32 ":%" PRIu64 "\"", call->scan_node,
-                      call->cursor);
+    char after[RK_CACHE_CURSOR_SIZE] = "";
+    if (call->scan_node <= rk_redis_node_count(call->caches->redis)) {
+        (void)snprintf(after, sizeof(after), "%" PRIu32 ":%" PRIu64, call->scan_node,
+                       call->cursor);
+        rk_buf_printf(out, ",\"after\":\"%s\"", after);
+    }
     rk_buf_append_string(out, "}");
     if (out->is_failed) {
         rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
         rk_cache_call_check(call);
         return;
     }
-    struct rk_reply reply = {.document = {rk_buf_slice(out), RK_ENCODING_JSON}};
+    struct rk_reply reply = {.document = {rk_buf_slice(out), RK_ENCODING_JSON},
+                             .after = rk_slice_of_string(after)};
     rk_cache_call_answer(call, &reply);
 }
 
 /* --- what is known of a key ---------------------------------------------------------- */
 
+static void show(struct rk_cache_part *part);
+
 static void on_shown(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
+    if (rk_cache_tags_intercept(part, result, show)) return;
     if (rk_cache_part_came(part, result)) {
         part->position = rk_cache_reply_number(result->reply, VERSION);
         part->token = rk_cache_reply_number(result->reply, SIZE);
@@ -54,15 +61,13 @@ static void on_shown(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(part->call);
 }
 
-static void show(struct rk_cache_call *call)
+static void show(struct rk_cache_part *part)
 {
-    struct rk_redis_caches *caches = call->caches;
-    for (uint32_t i = 0; i < call->part_count; i++) {
-        struct rk_cache_part *part = &call->parts[i];
-        (void)rk_caches_key(caches, 0, rk_cache_call_cache(call), part->key, "");
-        (void)rk_caches_key(caches, 1, rk_cache_call_cache(call), part->key, ":fill");
-        if (!rk_cache_part_eval(part, &caches->show, 2, NULL, 0, on_shown)) return;
-    }
+    struct rk_redis_caches *caches = part->call->caches;
+    const struct rk_slice args[] = {[RK_SHOW_ENTRY_VERDICT] = rk_cache_verdict(part)};
+    (void)rk_caches_key(caches, 0, rk_cache_call_cache(part->call), part->key, "");
+    (void)rk_caches_key(caches, 1, rk_cache_call_cache(part->call), part->key, ":fill");
+    (void)rk_cache_part_eval(part, &caches->show, 2, args, RK_SHOW_ENTRY_END, on_shown);
 }
 
 /* --- which keys there are ------------------------------------------------------------ */
@@ -106,7 +111,8 @@ void rk_cache_find_done(struct rk_cache_call *call)
         rk_cache_scan_ask(call, PAGE_KEYS, on_page);
     } else {
         call->has_shown = true;
-        show(call);
+        for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++)
+            show(&call->parts[i]);
     }
     if (call->open_count == 0) rk_cache_call_check(call);
 }

@@ -1,12 +1,13 @@
 /* caches_internal.h - what the files of cache.* share.
  *
  * caches.c life, calls and their answers; caches_script.c what scripts are given and say;
- * caches_eval.c their sending; caches_read.c get and filling; caches_write.c put, delete,
- * touch, add; caches_scan.c invalidate; caches_clear.c the same in a large Redis;
- * caches_rules.c the writing of its rules; caches_index.c the node's index of keys;
- * caches_barrier.c the check that it is current; caches_find.c the search for keys;
- * caches_figures.c numbers of caches; caches_count.c the walk over their entries;
- * caches_bus.c invalidations, ticks and settings. Nothing else includes it. */
+ * caches_eval.c their sending; caches_read.c get and filling; caches_put.c put;
+ * caches_write.c delete, touch, add; caches_tags.c tags;
+ * caches_reclaim.c the memory of invalidated tags; caches_scan.c invalidate; caches_clear.c
+ * the same in a large Redis; caches_rules.c the writing of its rules; caches_index.c the
+ * node's index of keys; caches_barrier.c the check that it is current; caches_find.c the
+ * search for keys; caches_figures.c numbers of caches; caches_count.c the walk over their
+ * entries; caches_bus.c invalidations, ticks and settings. Nothing else includes it. */
 #ifndef RK_REDIS_CACHES_INTERNAL_H
 #define RK_REDIS_CACHES_INTERNAL_H
 
@@ -23,6 +24,7 @@
 enum { RK_CACHES_WAITING = 256 /* lists of waiting calls, by hash of the key */ };
 
 struct event;
+struct rk_cache_tag_round;
 
 /* One key of a call, on its way to Redis or back. */
 struct rk_cache_part {
@@ -38,7 +40,13 @@ struct rk_cache_part {
     uint64_t cursor;              /* of the index's load, at the master of this part */
     bool is_scanned;              /* that master's scan has finished */
     uint64_t withheld_size;       /* of a value that is left for a later round; 0: none */
+    struct rk_cache_tag_round *round; /* owned: its commands on tags in flight, or NULL */
+    struct rk_slice verdict; /* in the call's arena; see lua/caches/cache_tags.lua */
+    struct rk_slice tags;    /* of a put, likewise */
+    uint64_t invalidated_us; /* the last invalidation of any of those */
 };
+
+typedef void rk_cache_step(struct rk_cache_part *part);
 
 /* Where an invalidation gets its keys. */
 enum rk_cache_key_source {
@@ -67,8 +75,9 @@ struct rk_cache_clear {
 };
 
 /* The number of the call that sweeps, and the deadline of each of its steps. */
-#define RK_CACHE_SWEEP_NUMBER UINT64_MAX
-#define RK_CACHE_LOAD_NUMBER  (UINT64_MAX - 1) /* the scan that loads the index */
+#define RK_CACHE_SWEEP_NUMBER   UINT64_MAX
+#define RK_CACHE_LOAD_NUMBER    (UINT64_MAX - 1) /* the scan that loads the index */
+#define RK_CACHE_RECLAIM_NUMBER (UINT64_MAX - 2)
 enum { RK_CACHE_SWEEP_STEP_MS = 30000 };
 
 struct rk_cache_clears {
@@ -80,6 +89,16 @@ struct rk_cache_clears {
     struct rk_cache_call *sender; /* the one whose round is in flight, or NULL */
     uint32_t round;
     struct rk_arena args; /* of that round */
+};
+
+enum { RK_CACHE_CURSOR_SIZE = 48 }; /* of cache.find */
+
+struct rk_cache_reclaim {
+    struct rk_buf due; /* the names of the caches that wait for a pass, as blobs */
+    uint8_t cache[RK_NAME_MAX], after[RK_CACHE_CURSOR_SIZE];
+    size_t cache_size, after_size; /* after_size is 0 between passes */
+    uint64_t next_ms;
+    bool is_in_flight;
 };
 
 struct rk_cache_barrier_part {
@@ -184,6 +203,7 @@ struct rk_cache_call {
     struct {
         uint64_t id;               /* 0: the put is not registered as in flight */
         struct rk_slice older_put; /* the registration whose key it has fenced last */
+        uint64_t highest;          /* the highest token of the hash tag */
     } fenced;                      /* see caches_fence.c */
     bool has_read_maps; /* the masters have confirmed that there is no further one */
     bool is_confirmed;  /* the replicas of every master have been asked to confirm */
@@ -285,12 +305,13 @@ struct rk_redis_caches {
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier,
-        fence, release;
+        fence, release, tag_keep, tag_invalidate;
     uint64_t last_reader; /* the latest ID of a read for a fill token, or of a fenced put */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;
     struct rk_cache_clears clears;
+    struct rk_cache_reclaim reclaim;
     struct rk_caches_index index;
     struct rk_redis_subscription bus;
     struct rk_lru lru;
@@ -342,6 +363,9 @@ bool rk_cache_script_eval(struct rk_cache_part *part, struct rk_redis_script *sc
                           const struct rk_slice *keys, uint32_t key_count,
                           const struct rk_slice *args, uint32_t arg_count,
                           rk_redis_done *done);
+/* The same for a command whose second word is its key. */
+bool rk_cache_part_send(struct rk_cache_part *part, const struct rk_slice *args,
+                        uint32_t count, rk_redis_done *done);
 /* The same for a script on an entry, with caches->keys and the rules of their slot. */
 bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *script,
                         uint32_t key_count, const struct rk_slice *args, uint32_t arg_count,
@@ -358,23 +382,32 @@ struct rk_slice rk_cache_call_cache(const struct rk_cache_call *call); /* "" for
 struct rk_slice rk_caches_key(struct rk_redis_caches *caches, uint32_t at,
                               struct rk_slice cache, struct rk_slice key,
                               const char *suffix);
+/* False unless the text ends with the suffix, which it then loses. */
+bool rk_cache_suffix_strip(struct rk_slice *text, struct rk_slice suffix);
 /* Takes apart the Redis key of an entry or of its fill tokens. Returns the entry's key in
  * caches->text, and its cache in caches->keys[0]. Empty for any other Redis key. */
 struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_slice text,
                                    struct rk_slice *cache, bool *is_entry);
-/* The request's id as a key in the entry's slot. */
-struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t at,
-                                      struct rk_slice key);
+/* The request's id as a key that extends caches->keys[0], into caches->keys[at]. */
+void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at);
 /* How long Redis keeps an answer, in ms; 0: the call has no id under which it could come
  * again. Its client may ask with another deadline than before, or another client for it. */
 uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call);
 /* For lua/caches/cache_headroom.lua: whether the script must read the memory use of Redis.
  * caches->keys[0] must be the key of the entry. */
-struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call);
+struct rk_slice rk_cache_check_flag(const struct rk_cache_part *part);
 /* The beginning of an invalidation, up to its version, into caches->text. A deletion names
  * its database, because all databases of a server share the channel. */
 struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slice cache,
                                   struct rk_slice key, bool is_deletion);
+/* The same for the invalidation of a tag. */
+struct rk_slice rk_caches_tag_message(struct rk_redis_caches *caches, struct rk_slice cache,
+                                      struct rk_slice tag);
+struct rk_cache_number {
+    char text[24];
+};
+/* A number in decimal, as an argument. */
+struct rk_slice rk_cache_number(struct rk_cache_number *out, uint64_t value);
 /* The time of the grant, or false: the request's token is none of this key and history. */
 bool rk_cache_token_time(const struct rk_cache_call *call, uint64_t *out);
 /* What a script answered: its n-th element. */
@@ -391,9 +424,29 @@ struct rk_slice rk_cache_tag_key(const struct rk_cache_call *call);
 void rk_cache_fence_begin(struct rk_cache_call *call);
 /* The put can no longer land. */
 void rk_cache_fence_end(struct rk_cache_call *call);
-/* caches_write.c. tag_fence: the highest token of the tag that caches_fence.c found, or 0.
- */
-void rk_cache_put_send(struct rk_cache_call *call, uint64_t tag_fence);
+
+/* caches_put.c */
+void rk_cache_put_start(struct rk_cache_call *call);
+void rk_cache_put_send(struct rk_cache_part *part);
+/* Fails the call with a script's reason for rejecting a put or a delete. */
+void rk_cache_put_refused(struct rk_cache_call *call, const struct redisReply *reply);
+
+/* caches_tags.c */
+/* The argument that tells a script what the node knows of the tags of the part's entry. */
+struct rk_slice rk_cache_verdict(const struct rk_cache_part *part);
+/* Reads these tags of an entry in a Cluster, sets the part's verdict, and calls `next`. */
+void rk_cache_tags_check(struct rk_cache_part *part, struct rk_slice tags,
+                         rk_cache_step *next);
+/* Does that if a script has responded so, and checks the call. False: it has not, and the
+ * result is the caller's. */
+bool rk_cache_tags_intercept(struct rk_cache_part *part,
+                             const struct rk_redis_result *result, rk_cache_step *next);
+/* Gives part->tags their generations in a Cluster, and calls `next`. If Redis is full, that
+ * sets the status of the part's result instead. */
+void rk_cache_tags_keep(struct rk_cache_part *part, uint64_t ttl_ms, rk_cache_step *next);
+void rk_cache_tags_abandon(struct rk_cache_part *part);
+void rk_cache_tags_invalidate(struct rk_cache_call *call);
+void rk_cache_tags_invalidated(struct rk_cache_call *call);
 
 /* caches_read.c */
 /* From a copy, without a call; false: it has to go to Redis. */
@@ -416,6 +469,18 @@ void rk_caches_wake_prefix(struct rk_redis_caches *caches, struct rk_slice cache
 void rk_caches_wake_after_gap(struct rk_redis_caches *caches);
 
 /* caches_write.c */
+/* Runs a write script on the keys that the caller has set. Fills in the row CHANGE. */
+bool rk_cache_change_eval(struct rk_cache_part *part, struct rk_redis_script *script,
+                          uint32_t key_count, struct rk_slice *args, uint32_t count,
+                          rk_redis_done *done);
+/* False if that script failed, or rejected the part for its ID or for memory. */
+bool rk_cache_change_came(struct rk_cache_part *part, const struct rk_redis_result *result);
+/* Redis has no memory for the part. Only in a batch of entries does the call go on. */
+void rk_cache_part_full(struct rk_cache_part *part);
+/* The key was changed to `version`: copies of before go, and the answer says so. */
+void rk_cache_part_changed(struct rk_cache_part *part, uint64_t version);
+/* Counts a stored value in the statistics of its cache. */
+void rk_cache_part_count(struct rk_cache_part *part, bool is_new, size_t value_size);
 struct rk_redis_cache_handler {
     void (*start)(struct rk_cache_call *call);
     void (*done)(struct rk_cache_call *call); /* no command is in flight, and none failed */
@@ -504,6 +569,12 @@ void rk_cache_rules_join(struct rk_cache_call *call);
  */
 bool rk_cache_rules_continue(struct rk_cache_call *call);
 void rk_cache_rules_leave(struct rk_cache_call *call); /* may be called for any call */
+
+/* caches_reclaim.c */
+/* A tag of the cache was invalidated. */
+void rk_cache_reclaim_note(struct rk_redis_caches *caches, struct rk_slice cache);
+void rk_cache_reclaim_run(struct rk_redis_caches *caches, uint64_t now_ms);
+void rk_cache_reclaim_found(struct rk_redis_caches *caches, const struct rk_reply *reply);
 
 /* caches_find.c */
 void rk_cache_find_start(struct rk_cache_call *call);

@@ -1,6 +1,7 @@
 #include "redis/caches/caches_internal.h"
 #include "api/delivery_id.h"
 #include "api/contracts/fill_wait.h"
+#include "redis/keys/names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,6 +26,8 @@ enum answer {
     ANSWER_SOFT,
     ANSWER_TOKEN,
     ANSWER_BUSY,
+    ANSWER_TAGS,
+    ANSWER_IS_UNCHECKED,
 };
 
 static uint8_t encoding_of(struct rk_slice word)
@@ -61,6 +64,31 @@ static void value_keep(struct rk_cache_call *call, struct rk_entry_out *entry)
     entry->value.bytes = rk_arena_copy(&call->arena, value);
     if (entry->value.bytes.size != value.size)
         rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+}
+
+/* Copies tags, as of rk_redis_tags_join, into the call's memory. */
+static void tags_keep(struct rk_cache_call *call, struct rk_entry_out *entry,
+                      struct rk_slice joined)
+{
+    if (joined.size == 0) return;
+    struct rk_slice *names = rk_arena_alloc(&call->arena, RK_TAGS_MAX * sizeof(*names));
+    joined = rk_arena_copy(&call->arena, joined);
+    if (names != NULL && joined.size != 0)
+        entry->tags =
+            (struct rk_strings){names, rk_redis_tags_split(names, RK_TAGS_MAX, joined)};
+    else
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+}
+
+/* In caches->text. */
+static struct rk_slice tags_join(struct rk_cache_call *call, struct rk_slice tags)
+{
+    struct rk_buf *out = &call->caches->text;
+    if (tags.size == 0) return RK_SLICE_EMPTY;
+    rk_buf_reset(out);
+    if (rk_redis_tags_join(out, tags) != RK_OK || out->is_failed)
+        rk_cache_call_fail(call, RK_EIO, NULL, "cannot read the tags of an entry in Redis");
+    return rk_buf_slice(out);
 }
 
 /* --- from copies --------------------------------------------------------------------- */
@@ -127,6 +155,7 @@ static void reply_single(struct rk_reply *reply, const struct rk_entry_out *entr
     reply->stale = entry->stale;
     reply->value = entry->value;
     reply->version = entry->version;
+    reply->tags = entry->tags;
 }
 
 static void count_reads(struct rk_redis_caches *caches, struct rk_slice cache,
@@ -151,6 +180,9 @@ bool rk_caches_read_now(struct rk_redis_caches *caches, uint64_t number,
     const struct rk_lru_copy *copy =
         find_copy(caches, request, cache, key, &entry, &reply.position_index);
     if (copy == NULL) return false;
+    struct rk_slice tags[RK_TAGS_MAX];
+    entry.tags =
+        (struct rk_strings){tags, rk_redis_tags_split(tags, RK_TAGS_MAX, copy->tags)};
     reply_single(&reply, &entry);
     reply_lives(&reply, copy->expires_ms, copy->soft_ms);
     count_reads(caches, cache, &entry, 1);
@@ -179,6 +211,7 @@ static void take_entry(struct rk_cache_part *part, const struct redisReply *repl
     bool is_found = rk_cache_reply_number(reply, ANSWER_FOUND) != 0;
     struct rk_lru_copy copy = {
         .value = rk_cache_reply_text(reply, ANSWER_VALUE),
+        .tags = tags_join(call, rk_cache_reply_text(reply, ANSWER_TAGS)),
         .version = rk_cache_reply_number(reply, ANSWER_VERSION),
         .read_us = rk_cache_reply_number(reply, ANSWER_NOW),
         /* From when it was asked: not later than Redis counted. */
@@ -187,7 +220,10 @@ static void take_entry(struct rk_cache_part *part, const struct redisReply *repl
         .encoding = is_found ? encoding_of(rk_cache_reply_text(reply, ANSWER_ENCODING))
                              : RK_ENCODING_NONE,
     };
-    if (rk_caches_hears(caches, rk_cache_call_cache(call), part->key))
+    /* In a Cluster, a tag's invalidation comes from another master than the entry's. */
+    if ((copy.tags.size == 0 || !rk_redis_has_slots(caches->redis)) &&
+        call->failure.status == RK_OK &&
+        rk_caches_hears(caches, rk_cache_call_cache(call), part->key))
         rk_lru_keep(&caches->lru, part->ticket, rk_cache_call_cache(call), part->key,
                     &copy);
     *entry = (struct rk_entry_out){.key = part->key, .found = is_found};
@@ -200,6 +236,20 @@ static void take_entry(struct rk_cache_part *part, const struct redisReply *repl
     entry->stale = copy.soft_ms == part->asked_ms;
     entry->value = (struct rk_value){copy.value, copy.encoding};
     value_keep(call, entry);
+    tags_keep(call, entry, copy.tags);
+}
+
+static bool part_ask(struct rk_cache_part *part, uint64_t size_max);
+
+/* Redis has issued no fill token for the entry yet, and has not deleted it. */
+static void tags_checked(struct rk_cache_part *part)
+{
+    struct rk_cache_call *call = part->call;
+    const struct rk_entry_out *entry = &call->entries[part - call->parts];
+    if (part->verdict.data[0] == '+' && !(entry->stale && call->request.fill_ms != 0))
+        return;
+    call->value_bytes -= entry->value.bytes.size;
+    (void)part_ask(part, RK_REDIS_REPLY_SMALL);
 }
 
 static void on_read(void *context, const struct rk_redis_result *result)
@@ -213,14 +263,12 @@ static void on_read(void *context, const struct rk_redis_result *result)
         take_entry(part, result->reply);
         part->token = rk_cache_reply_number(result->reply, ANSWER_TOKEN);
         part->busy_ms = rk_cache_reply_number(result->reply, ANSWER_BUSY);
+        if (rk_cache_reply_number(result->reply, ANSWER_IS_UNCHECKED) != 0)
+            rk_cache_tags_check(part, rk_cache_reply_text(result->reply, ANSWER_TAGS),
+                                tags_checked);
     }
     if (has_come ? part->token == 0 : result->status == RK_EUNAVAILABLE) call->reader = 0;
     rk_cache_call_check(call);
-}
-
-static struct rk_slice decimal(char out[24], uint64_t number)
-{
-    return rk_slice_of(out, (size_t)snprintf(out, 24, "%" PRIu64, number));
 }
 
 static struct rk_list *waiting_of(struct rk_redis_caches *caches, struct rk_slice cache,
@@ -246,29 +294,31 @@ static bool part_ask(struct rk_cache_part *part, uint64_t size_max)
     struct rk_cache_call *call = part->call;
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice cache = rk_cache_call_cache(call);
-    char fill[24], takeover[24], most[24], token[24], reader[24];
+    struct rk_cache_number fill, takeover, most, token, reader;
     uint64_t fill_ms = call->request.is_bulk ? 0 : call->request.fill_ms;
-    struct rk_slice args[RK_UNFILL_END] = {[RK_GET_FILL_MS] = decimal(fill, fill_ms),
-                                           [RK_GET_SIZE_MAX] = decimal(most, size_max)};
+    struct rk_slice args[RK_UNFILL_END] = {
+        [RK_GET_FILL_MS] = rk_cache_number(&fill, fill_ms),
+        [RK_GET_SIZE_MAX] = rk_cache_number(&most, size_max),
+        [RK_GET_VERDICT] = rk_cache_verdict(part)};
     if (call->request.takeover_ms != 0 && !call->has_waited)
-        args[RK_GET_TAKEOVER_MS] = decimal(takeover, call->request.takeover_ms);
+        args[RK_GET_TAKEOVER_MS] = rk_cache_number(&takeover, call->request.takeover_ms);
     args[RK_GET_HAS_WAITED] = rk_slice_of("1", call->has_waited);
     (void)rk_caches_key(caches, 0, cache, part->key, "");
     (void)rk_caches_key(caches, 1, cache, part->key, ":fill");
     uint32_t count = RK_GET_END;
     uint64_t time_us;
-    if (!call->request.is_bulk && !call->has_waited && RK_HAS(&call->request, FILL_TOKEN) &&
-        rk_cache_token_time(call, &time_us)) {
-        args[RK_UNFILL_TOKEN] = decimal(token, time_us);
+    if (!call->request.is_bulk && !call->has_waited && part->verdict.size == 0 &&
+        RK_HAS(&call->request, FILL_TOKEN) && rk_cache_token_time(call, &time_us)) {
+        args[RK_UNFILL_TOKEN] = rk_cache_number(&token, time_us);
         args[RK_UNFILL_MESSAGE] = rk_caches_message(caches, cache, part->key, false);
         count = RK_UNFILL_END;
     }
     if (fill_ms != 0 || count == RK_UNFILL_END)
         args[RK_GET_CHANNEL] = rk_caches_channel(caches);
     if (fill_ms != 0) {
-        args[RK_GET_MUST_CHECK] = rk_cache_check_flag(call);
+        args[RK_GET_MUST_CHECK] = rk_cache_check_flag(part);
         call->reader = ++caches->last_reader;
-        args[RK_GET_READER] = decimal(reader, call->reader);
+        args[RK_GET_READER] = rk_cache_number(&reader, call->reader);
         watch_key(call);
     }
     part->ticket = rk_lru_ticket(&caches->lru, cache, part->key);
@@ -284,13 +334,13 @@ void rk_cache_read_abandon(struct rk_cache_call *call)
     const struct rk_cache_part *part = &call->parts[0];
     if (part->eval != 0 && !rk_redis_was_sent(caches->redis, part->eval)) return;
     struct rk_slice cache = rk_cache_call_cache(call);
-    char reader[24];
+    struct rk_cache_number reader;
     const struct rk_slice keys[] = {rk_caches_key(caches, 0, cache, part->key, ""),
                                     rk_caches_key(caches, 1, cache, part->key, ":fill")};
-    const struct rk_slice args[] = {[RK_RELEASE_CHANNEL] = rk_caches_channel(caches),
-                                    [RK_RELEASE_MESSAGE] =
-                                        rk_caches_message(caches, cache, part->key, false),
-                                    [RK_RELEASE_READER] = decimal(reader, call->reader)};
+    const struct rk_slice args[] = {
+        [RK_RELEASE_CHANNEL] = rk_caches_channel(caches),
+        [RK_RELEASE_MESSAGE] = rk_caches_message(caches, cache, part->key, false),
+        [RK_RELEASE_READER] = rk_cache_number(&reader, call->reader)};
     /* It follows the read on its connection. If it cannot be sent, the token expires. */
     const struct rk_redis_eval eval = {
         .script = &caches->release,
@@ -312,9 +362,13 @@ void rk_cache_read_start(struct rk_cache_call *call)
     for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++) {
         struct rk_cache_part *part = &call->parts[i];
         struct rk_entry_out *entry = &call->entries[i];
-        if (call->part_count > 1 && find_copy(caches, &call->request, cache, part->key,
-                                              entry, &part->position) != NULL) {
+        const struct rk_lru_copy *copy = call->part_count > 1
+                                             ? find_copy(caches, &call->request, cache,
+                                                         part->key, entry, &part->position)
+                                             : NULL;
+        if (copy != NULL) {
             value_keep(call, entry);
+            tags_keep(call, entry, copy->tags);
             continue;
         }
         if (!part_ask(part, size_max)) break;
@@ -366,6 +420,7 @@ void rk_cache_read_wake(struct rk_cache_call *call)
     rk_heap_remove(&caches->timers, &call->timer);
     call->is_filling = false;
     caches->filling--;
+    call->parts[0].verdict = RK_SLICE_EMPTY;
     if (!caches->is_verified) {
         rk_cache_call_postpone(call);
         if (caches->io.verify != NULL) caches->io.verify(caches->io.context);

@@ -3,6 +3,7 @@
 #include "redis/keys/names.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* --- names --------------------------------------------------------------------------- */
 
@@ -23,8 +24,7 @@ struct rk_slice rk_caches_key(struct rk_redis_caches *caches, uint32_t at,
     return rk_buf_slice(out);
 }
 
-/* False unless the text ends with the suffix, which it then loses. */
-static bool suffix_strip(struct rk_slice *text, struct rk_slice suffix)
+bool rk_cache_suffix_strip(struct rk_slice *text, struct rk_slice suffix)
 {
     if (text->size < suffix.size ||
         !rk_slice_is_equal(rk_slice_from(*text, text->size - suffix.size), suffix))
@@ -42,8 +42,8 @@ struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_sli
         !rk_slice_has_prefix(rk_slice_from(text, prefix.size), head))
         return RK_SLICE_EMPTY;
     text = rk_slice_from(text, prefix.size + head.size);
-    *is_entry = suffix_strip(&text, RK_SLICE_LITERAL("}"));
-    if (!*is_entry && !suffix_strip(&text, RK_SLICE_LITERAL("}:fill")))
+    *is_entry = rk_cache_suffix_strip(&text, RK_SLICE_LITERAL("}"));
+    if (!*is_entry && !rk_cache_suffix_strip(&text, RK_SLICE_LITERAL("}:fill")))
         return RK_SLICE_EMPTY;
     const uint8_t *brace = memchr(text.data, '{', text.size);
     if (brace == NULL) return RK_SLICE_EMPTY;
@@ -51,7 +51,7 @@ struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_sli
     const struct rk_slice key = rk_slice_from(text, name.size + 1);
     rk_buf_reset(&caches->keys[0]);
     rk_buf_reset(&caches->text);
-    if ((name.size != 0 && !suffix_strip(&name, RK_SLICE_LITERAL(":"))) ||
+    if ((name.size != 0 && !rk_cache_suffix_strip(&name, RK_SLICE_LITERAL(":"))) ||
         rk_redis_name_unescape(&caches->keys[0], name) != RK_OK ||
         rk_redis_name_unescape(&caches->text, key) != RK_OK)
         return RK_SLICE_EMPTY;
@@ -59,15 +59,20 @@ struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_sli
     return rk_buf_slice(&caches->text);
 }
 
-struct rk_slice rk_caches_request_key(const struct rk_cache_call *call, uint32_t at,
-                                      struct rk_slice key)
+void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at)
 {
-    struct rk_redis_caches *caches = call->caches;
-    struct rk_buf *out = &caches->keys[at];
-    (void)rk_caches_key(caches, at, rk_cache_call_cache(call), key, ":request:");
+    struct rk_buf *out = &call->caches->keys[at];
+    rk_buf_reset(out);
+    rk_buf_append_slice(out, rk_buf_slice(&call->caches->keys[0]));
+    rk_buf_append_string(out, ":request:");
     rk_redis_name_escape(out, call->client);
     rk_buf_printf(out, "/%" PRIu64, call->seq);
-    return rk_buf_slice(out);
+}
+
+struct rk_slice rk_cache_number(struct rk_cache_number *out, uint64_t value)
+{
+    int size = snprintf(out->text, sizeof(out->text), "%" PRIu64, value);
+    return rk_slice_of(out->text, (size_t)size);
 }
 
 uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call)
@@ -75,12 +80,16 @@ uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call)
     return call->client.size != 0 ? RK_CACHES_KEEP_MS : 0;
 }
 
-struct rk_slice rk_cache_check_flag(const struct rk_cache_call *call)
+struct rk_slice rk_cache_check_flag(const struct rk_cache_part *part)
 {
+    const struct rk_cache_call *call = part->call;
     /* A write stores up to three keys: the entry, its fences and an idempotency record. */
     enum { KEY_COUNT = 3, KEY_OVERHEAD_SIZE = 200 };
     struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
-    uint64_t size = call->request.value.bytes.size + call->request.fence_name.size +
+    const struct rk_entry_in in =
+        rk_request_entry(&call->request, (uint32_t)(part - call->parts));
+    uint64_t size = in.value.bytes.size + call->request.fence_name.size +
+                    2 * part->tags.size + in.tags.count * (key.size + KEY_OVERHEAD_SIZE) +
                     call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);
     struct rk_redis_caches *caches = call->caches;
     if (rk_redis_take_headroom(caches->redis, key, size)) return RK_SLICE_EMPTY;
@@ -104,6 +113,19 @@ struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slic
     rk_buf_u8(out, '"');
     if (is_deletion) rk_buf_printf(out, ",\"deleted_in\":%" PRIu32, caches->database);
     rk_buf_append_string(out, ",\"version\":");
+    return rk_buf_slice(out);
+}
+
+struct rk_slice rk_caches_tag_message(struct rk_redis_caches *caches, struct rk_slice cache,
+                                      struct rk_slice tag)
+{
+    struct rk_buf *out = &caches->text;
+    rk_buf_reset(out);
+    rk_buf_append_string(out, "{\"op\":\"tag\",\"tag\":\"");
+    rk_buf_append_json_escaped(out, tag);
+    rk_buf_append_string(out, "\",\"cache\":\"");
+    rk_buf_append_json_escaped(out, cache);
+    rk_buf_append_string(out, "\",\"version\":");
     return rk_buf_slice(out);
 }
 

@@ -18,7 +18,10 @@ struct rk_cache_sizing {
     struct rk_slice name;
     size_t key_size;
     uint64_t id;
+    bool is_tag;
 };
+
+enum { TAG_BYTES = 256 }; /* as core/state counts it */
 
 static void pass_continue(struct rk_redis_caches *caches);
 
@@ -34,7 +37,8 @@ static void page_clear(struct rk_redis_caches *caches)
     rk_arena_reset(&usage->arena);
 }
 
-/* Appends CACHE/KEY, or the key of the default cache. False: the Redis key is no entry. */
+/* Appends CACHE/KEY, or the key of the default cache. False: the Redis key is no entry, nor
+ * a tag without its suffix. */
 static bool name_of(struct rk_buf *out, size_t *key_size, struct rk_slice text, size_t head)
 {
     if (text.size <= head) return false;
@@ -65,9 +69,11 @@ static void on_sized(void *context, const struct rk_redis_result *result)
     rk_list_each (link, &usage->served) {
         struct rk_cache_call *call = RK_CONTAINER(link, struct rk_cache_call, link);
         if (!is_read || !rk_slice_has_prefix(one->name, call->request.prefix)) continue;
+        size_t size = (size_t)result->reply->integer;
+        if (one->is_tag && size == 0) continue; /* it was invalidated */
         call->entry_count++;
-        call->value_bytes +=
-            rk_cache_entry_cost(one->key_size, (size_t)result->reply->integer);
+        call->value_bytes += one->is_tag ? TAG_BYTES + (one->key_size + 15) / 16 * 16
+                                         : rk_cache_entry_cost(one->key_size, size);
     }
     if (--usage->open_count == 0) pass_continue(one->caches);
 }
@@ -86,8 +92,10 @@ static bool size_ask(struct rk_redis_caches *caches, struct rk_slice key)
 {
     struct rk_cache_usage *usage = &caches->usage;
     size_t key_size;
+    struct rk_slice entry = key;
+    bool is_tag = rk_cache_suffix_strip(&entry, RK_SLICE_LITERAL(RK_REDIS_TAG_SUFFIX));
     rk_buf_reset(&caches->text);
-    if (!name_of(&caches->text, &key_size, key,
+    if (!name_of(&caches->text, &key_size, entry,
                  strlen(caches->prefix) + strlen("cache:")) ||
         !is_wanted(usage, rk_buf_slice(&caches->text)))
         return !caches->text.is_failed;
@@ -95,14 +103,15 @@ static bool size_ask(struct rk_redis_caches *caches, struct rk_slice key)
     struct rk_slice name = rk_arena_copy(&usage->arena, rk_buf_slice(&caches->text));
     if (one == NULL || name.data == NULL) return false;
     const struct rk_slice args[] = {RK_SLICE_LITERAL("HSTRLEN"), key,
-                                    RK_SLICE_LITERAL("value")};
+                                    rk_slice_of_string(is_tag ? "generation" : "value")};
     const struct rk_redis_command command = {
         .args = args,
         .arg_count = 3,
         .key = key,
         .ask = {.done = on_sized, .context = one, .may_repeat = true}};
-    *one = (struct rk_cache_sizing){usage->sizings, caches, name, key_size,
-                                    rk_redis_send(caches->redis, &command)};
+    *one = (struct rk_cache_sizing){
+        usage->sizings, caches, name, key_size, rk_redis_send(caches->redis, &command),
+        is_tag};
     usage->sizings = one;
     if (one->id != 0) usage->open_count++;
     return one->id != 0;
@@ -137,7 +146,7 @@ static bool page_ask(struct rk_redis_caches *caches)
     char cursor[24], count[12];
     rk_buf_reset(pattern);
     rk_cache_pattern_begin(pattern, caches);
-    rk_buf_append_string(pattern, "*}");
+    rk_buf_append_string(pattern, "*[}g]"); /* entries and tags */
     (void)snprintf(cursor, sizeof(cursor), "%" PRIu64, usage->cursor);
     (void)snprintf(count, sizeof(count), "%d", PAGE_KEYS);
     const struct rk_slice args[] = {

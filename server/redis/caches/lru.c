@@ -1,15 +1,18 @@
 #include "redis/caches/lru.h"
 
+#include "api/request.h"
 #include "base/alloc.h"
 #include "base/hash.h"
+#include "redis/keys/names.h"
 
 struct entry {
     struct rk_map_node node;
     struct rk_list link; /* in order */
     struct rk_lru_copy copy;
     uint64_t bytes;
-    uint8_t *value; /* owned */
-    uint8_t name[];
+    uint64_t tag_clock; /* before it was read */
+    uint8_t *value;     /* owned */
+    uint8_t name[];     /* and the tags */
 };
 
 /* A cache and a key in one: names hold no NUL. */
@@ -37,7 +40,11 @@ enum rk_status rk_lru_init(struct rk_lru *lru, uint64_t bytes_max)
     rk_list_init(&lru->order);
     lru->stats.bytes_max = bytes_max;
     lru->marks = rk_calloc(RK_LRU_MARKS, sizeof(*lru->marks));
-    return lru->marks != NULL ? RK_OK : RK_ENOMEM;
+    if (lru->marks == NULL) return RK_ENOMEM;
+    lru->tag_marks = rk_calloc(RK_LRU_MARKS, sizeof(*lru->tag_marks));
+    if (lru->tag_marks != NULL) return RK_OK;
+    rk_lru_fini(lru);
+    return RK_ENOMEM;
 }
 
 static void drop(struct rk_lru *lru, struct entry *entry)
@@ -62,6 +69,7 @@ void rk_lru_fini(struct rk_lru *lru)
     drop_all(lru);
     rk_map_fini(&lru->copies);
     rk_free(lru->marks);
+    rk_free(lru->tag_marks);
     lru->marks = NULL;
 }
 
@@ -86,6 +94,22 @@ static struct entry *find(const struct rk_lru *lru, struct rk_slice name)
     return node != NULL ? RK_CONTAINER(node, struct entry, node) : NULL;
 }
 
+static uint64_t *tag_mark(const struct rk_lru *lru, struct rk_slice cache,
+                          struct rk_slice tag)
+{
+    return &lru->tag_marks[rk_hash_seeded(tag, rk_hash(cache)) % RK_LRU_MARKS];
+}
+
+static bool has_invalid_tag(const struct rk_lru *lru, struct rk_slice cache,
+                            const struct entry *entry)
+{
+    struct rk_slice tags[RK_TAGS_MAX];
+    if (entry->copy.tags.size == 0 || entry->tag_clock == lru->tag_clock) return false;
+    for (uint32_t i = rk_redis_tags_split(tags, RK_TAGS_MAX, entry->copy.tags); i-- > 0;)
+        if (*tag_mark(lru, cache, tags[i]) > entry->tag_clock) return true;
+    return false;
+}
+
 const struct rk_lru_copy *rk_lru_find(struct rk_lru *lru, struct rk_slice cache,
                                       struct rk_slice key, uint64_t after_us,
                                       uint64_t now_ms)
@@ -94,6 +118,10 @@ const struct rk_lru_copy *rk_lru_find(struct rk_lru *lru, struct rk_slice cache,
     struct entry *entry = find(lru, join(text, cache, key));
     if (entry != NULL && now_ms >= entry->copy.expires_ms) {
         lru->stats.expired++;
+        drop(lru, entry);
+        entry = NULL;
+    } else if (entry != NULL && has_invalid_tag(lru, cache, entry)) {
+        lru->stats.invalidated++;
         drop(lru, entry);
         entry = NULL;
     }
@@ -112,12 +140,12 @@ struct rk_lru_ticket rk_lru_ticket(const struct rk_lru *lru, struct rk_slice cac
 {
     uint8_t text[NAME_MAX_SIZE];
     uint32_t place = place_of(join(text, cache, key));
-    return (struct rk_lru_ticket){lru->epoch, place, lru->marks[place]};
+    return (struct rk_lru_ticket){lru->epoch, lru->tag_clock, place, lru->marks[place]};
 }
 
 static struct entry *entry_new(struct rk_slice name, const struct rk_lru_copy *copy)
 {
-    struct entry *entry = rk_calloc(1, sizeof(*entry) + name.size);
+    struct entry *entry = rk_calloc(1, sizeof(*entry) + name.size + copy->tags.size);
     if (entry == NULL) return NULL;
     entry->value = rk_memdup(copy->value.data, copy->value.size);
     if (entry->value == NULL) {
@@ -127,6 +155,9 @@ static struct entry *entry_new(struct rk_slice name, const struct rk_lru_copy *c
     memcpy(entry->name, name.data, name.size);
     entry->node.key = rk_slice_of(entry->name, name.size);
     entry->copy = *copy;
+    if (copy->tags.size != 0)
+        entry->copy.tags.data =
+            memcpy(entry->name + name.size, copy->tags.data, copy->tags.size);
     entry->copy.value = rk_slice_of(entry->value, copy->value.size);
     return entry;
 }
@@ -136,7 +167,7 @@ void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slic
 {
     uint8_t text[NAME_MAX_SIZE];
     struct rk_slice name = join(text, cache, key);
-    uint64_t bytes = RK_LRU_ENTRY_BYTES + name.size + copy->value.size;
+    uint64_t bytes = RK_LRU_ENTRY_BYTES + name.size + copy->value.size + copy->tags.size;
     if (ticket.epoch != lru->epoch || lru->marks[ticket.place] != ticket.mark) return;
     if (name.size == 0 || bytes > lru->stats.bytes_max / RK_LRU_ITEM_DIVISOR) return;
     struct entry *old = find(lru, name);
@@ -151,6 +182,7 @@ void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slic
         return;
     }
     entry->bytes = bytes;
+    entry->tag_clock = ticket.tag_clock;
     rk_list_push_back(&lru->order, &entry->link);
     lru->stats.bytes += bytes;
     lru->stats.entries++;
@@ -167,6 +199,11 @@ void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slic
     if (entry == NULL || entry->copy.version > version) return;
     lru->stats.invalidated++;
     drop(lru, entry);
+}
+
+void rk_lru_invalidate_tag(struct rk_lru *lru, struct rk_slice cache, struct rk_slice tag)
+{
+    *tag_mark(lru, cache, tag) = ++lru->tag_clock;
 }
 
 void rk_lru_clear(struct rk_lru *lru, struct rk_slice cache, struct rk_slice prefix)

@@ -19,11 +19,12 @@ enum {
 /* What is known of a key; slices are borrowed. */
 struct rk_lru_copy {
     struct rk_slice value;
-    uint64_t version;    /* 0: there is no entry */
-    uint64_t read_us;    /* Redis's clock when it was read */
-    uint64_t expires_ms; /* this node's clock; UINT64_MAX: never */
-    uint64_t soft_ms;    /* stale from then on; UINT64_MAX: never */
-    uint8_t encoding;    /* enum rk_encoding; NONE: there is no entry */
+    struct rk_slice tags; /* as of rk_redis_tags_join */
+    uint64_t version;     /* 0: there is no entry */
+    uint64_t read_us;     /* Redis's clock when it was read */
+    uint64_t expires_ms;  /* this node's clock; UINT64_MAX: never */
+    uint64_t soft_ms;     /* stale from then on; UINT64_MAX: never */
+    uint8_t encoding;     /* enum rk_encoding; NONE: there is no entry */
 };
 
 struct rk_lru_stats {
@@ -36,11 +37,13 @@ struct rk_lru {
     struct rk_list order;      /* least recently used first */
     uint64_t epoch;            /* raised when it is emptied */
     uint32_t *marks;           /* RK_LRU_MARKS */
+    uint64_t tag_clock;        /* counts the invalidations of tags */
+    uint64_t *tag_marks;       /* RK_LRU_MARKS: that clock at the last one, by hash */
     struct rk_lru_stats stats; /* of all caches */
 };
 
 struct rk_lru_ticket {
-    uint64_t epoch;
+    uint64_t epoch, tag_clock;
     uint32_t place, mark;
 };
 
@@ -66,6 +69,9 @@ void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slic
  * void. UINT64_MAX: whatever it has. */
 void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slice key,
                        uint64_t version);
+/* No copy with this tag is found any more, nor one from a read in flight. Their memory
+ * follows when they are looked for or evicted. */
+void rk_lru_invalidate_tag(struct rk_lru *lru, struct rk_slice cache, struct rk_slice tag);
 /* The cache's copies with this prefix go, and all tickets are void. */
 void rk_lru_clear(struct rk_lru *lru, struct rk_slice cache, struct rk_slice prefix);
 /* All copies go, and all tickets are void. */

@@ -21,6 +21,12 @@ struct found {
     rk_offline_heard *on_item;
     struct rk_slice bucket; /* borrowed from the page */
     uint64_t cursor;        /* of its HSCAN */
+    /* An entry with tags is read again once they have all proved valid. */
+    struct rk_slice entry;       /* its Redis key, borrowed from the page */
+    struct rk_buf tags;          /* its field */
+    struct rk_slice unchecked;   /* the rest of that */
+    struct rk_redis_tag checked; /* the tag that is being read */
+    bool is_invalid;
 };
 
 struct page {
@@ -170,7 +176,31 @@ static void on_entry(void *context, const struct redisReply *reply)
         return;
     }
     if (found->pttl != 0) content.entry.expires_at = export->clock_us / 1000 + found->pttl;
-    rk_export_give(export, &content, RK_SLICE_EMPTY);
+    struct rk_slice tags = rk_export_text(rk_export_field(reply, "tags")),
+                    names[RK_TAGS_MAX];
+    if (tags.size != 0 && found->tags.size == 0) {
+        rk_buf_append_slice(&found->tags, tags);
+        found->unchecked = rk_buf_slice(&found->tags);
+        if (rk_buf_check(&found->tags) != RK_OK) (void)rk_export_memory(export);
+        return;
+    }
+    rk_buf_reset(&found->tags);
+    if (rk_redis_tags_join(&found->tags, tags) != RK_OK) {
+        export->stats.broken++;
+    } else if (rk_buf_check(&found->tags) != RK_OK) {
+        (void)rk_export_memory(export);
+    } else {
+        content.entry.tags = (struct rk_strings){
+            names, rk_redis_tags_split(names, RK_TAGS_MAX, rk_buf_slice(&found->tags))};
+        rk_export_give(export, &content, RK_SLICE_EMPTY);
+    }
+}
+
+static void on_generation(void *context, const struct redisReply *reply)
+{
+    struct found *found = context;
+    if (!rk_slice_is_equal(rk_export_text(reply), found->checked.generation))
+        found->is_invalid = true;
 }
 
 static void on_settings(void *context, const struct redisReply *reply)
@@ -230,6 +260,7 @@ static struct found *found_new(struct page *page, enum rk_content_kind kind)
     found->kind = kind;
     rk_buf_init(&found->name);
     rk_buf_init(&found->key);
+    rk_buf_init(&found->tags);
     found->next = page->first;
     page->first = found;
     return found;
@@ -412,6 +443,7 @@ static void of_cache(struct page *page, struct rk_slice key, struct rk_slice res
         export->stats.broken++;
         return;
     }
+    found->entry = key;
     if (!is_fences) ask(found, "PTTL", key, on_pttl);
     ask(found, "HGETALL", key, is_fences ? on_cache_fences : on_entry);
 }
@@ -440,6 +472,39 @@ static void on_page(void *context, const struct redisReply *reply)
     rk_buf_reset(&export->text);
     for (size_t i = 0; i < keys->elements; i++)
         rk_buf_blob(&export->text, rk_export_text(keys->element[i]));
+}
+
+/* False: none is left to read. */
+static bool next_tag_ask(struct found *found)
+{
+    struct rk_export *export = found->export;
+    if (found->is_invalid || !rk_redis_tag_take(&found->checked, &found->unchecked))
+        return false;
+    rk_buf_reset(&export->key);
+    rk_redis_tag_key(&export->key, found->entry, found->checked);
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("HGET"), rk_buf_slice(&export->key),
+                                    RK_SLICE_LITERAL("generation")};
+    if (rk_buf_check(&export->key) != RK_OK)
+        (void)rk_export_memory(export);
+    else
+        (void)rk_export_ask(export, args, 3, on_generation, found);
+    return true;
+}
+
+static enum rk_status tagged_entries_read(struct page *page)
+{
+    enum rk_status status = RK_OK;
+    for (bool has_asked = true; status == RK_OK && has_asked;) {
+        has_asked = false;
+        for (struct found *found = page->first; found != NULL; found = found->next)
+            has_asked |= next_tag_ask(found);
+        status = rk_offline_drain(page->export->offline);
+    }
+    if (status != RK_OK) return status;
+    for (struct found *found = page->first; found != NULL; found = found->next)
+        if (found->tags.size != 0 && !found->is_invalid)
+            ask(found, "HGETALL", found->entry, on_entry);
+    return rk_offline_drain(page->export->offline);
 }
 
 static enum rk_status page_read(struct page *page)
@@ -476,7 +541,7 @@ static enum rk_status page_read(struct page *page)
             items_ask(found);
             status = rk_offline_drain(export->offline);
         }
-    return status;
+    return status == RK_OK ? tagged_entries_read(page) : status;
 }
 
 static void page_free(struct page *page)
@@ -486,6 +551,7 @@ static void page_free(struct page *page)
         page->first = found->next;
         rk_buf_fini(&found->name);
         rk_buf_fini(&found->key);
+        rk_buf_fini(&found->tags);
         rk_free(found);
     }
 }

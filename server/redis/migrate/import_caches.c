@@ -62,16 +62,17 @@ enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content
     return rk_offline_send(import->offline, &command, NULL, NULL);
 }
 
+/* suffix: follows the name in the first key. */
 static enum rk_status cache_run(struct rk_import *import, const struct rk_args *args,
-                                const struct rk_content *content)
+                                struct rk_slice cache, struct rk_slice name,
+                                const char *suffix)
 {
-    struct rk_slice cache = content->name;
     if (rk_slice_is_equal(cache, RK_SLICE_LITERAL("default"))) cache = RK_SLICE_EMPTY;
     rk_buf_reset(&import->keys);
-    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
+    rk_redis_cache_key(&import->keys, import->prefix, cache, name);
     struct rk_args keys;
     rk_args_init(&keys, &import->arena, 3, 0);
-    rk_import_key(import, &keys, 0, "");
+    rk_import_key(import, &keys, 0, suffix);
     rk_import_key(import, &keys, 1, ":fences");
     rk_import_key(import, &keys, 2, ":none");
     return rk_import_eval(import, &import->cache, &keys, args, NULL);
@@ -93,6 +94,26 @@ enum rk_status rk_import_versions_check(struct rk_import *import)
                            seconds, seconds);
 }
 
+/* Every later generation of a tag is a time. */
+#define FIRST_GENERATION "1"
+
+static enum rk_status tags_import(struct rk_import *import,
+                                  const struct rk_content *content)
+{
+    const struct rk_strings tags = content->entry.tags;
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < tags.count; i++) {
+        struct rk_args args;
+        rk_args_init(&args, &import->arena, RK_CACHED_END, 0);
+        rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("tag"));
+        rk_args_set(&args, RK_CACHED_VALUE, RK_SLICE_LITERAL(FIRST_GENERATION));
+        rk_args_number(&args, RK_CACHED_EXPIRES_AT, content->entry.expires_at);
+        status =
+            cache_run(import, &args, content->name, tags.items[i], RK_REDIS_TAG_SUFFIX);
+    }
+    return status;
+}
+
 enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content)
 {
     static const char *const encodings[] = {"json", "json", "msgpack", "raw"};
@@ -101,6 +122,7 @@ enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content
     if (entry->version > import->highest) import->highest = entry->version;
     if (import->is_dry) return RK_OK; /* rk_import_end checks the highest version */
     enum rk_status status = rk_import_versions_check(import);
+    if (status == RK_OK) status = tags_import(import, content);
     if (status != RK_OK) return status;
     rk_args_init(&args, &import->arena, RK_CACHED_END, 0);
     rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("entry"));
@@ -110,7 +132,11 @@ enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content
     rk_args_number(&args, RK_CACHED_VERSION, entry->version);
     rk_args_number(&args, RK_CACHED_EXPIRES_AT, entry->expires_at);
     rk_args_number(&args, RK_CACHED_SOFT_US, entry->soft_at * 1000);
-    return cache_run(import, &args, content);
+    rk_buf_reset(&import->text);
+    rk_redis_tags_print(&import->text, entry->tags.items, entry->tags.count,
+                        FIRST_GENERATION);
+    rk_args_set(&args, RK_CACHED_TAGS, rk_buf_slice(&import->text));
+    return cache_run(import, &args, content->name, content->key, "");
 }
 
 enum rk_status rk_import_cache_fence(struct rk_import *import,
@@ -121,5 +147,5 @@ enum rk_status rk_import_cache_fence(struct rk_import *import,
     rk_args_init(&args, &import->arena, RK_CACHED_END, 0);
     rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("fence"));
     rk_args_number(&args, RK_CACHED_VALUE, content->fence.highest);
-    return cache_run(import, &args, content);
+    return cache_run(import, &args, content->name, content->key, "");
 }

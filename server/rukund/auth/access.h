@@ -228,6 +228,8 @@ void rk_access_note_right(struct rk_access *access, const struct rk_login *login
 
 /* Whether an event is told to that login. */
 bool rk_access_shows(const struct rk_login *login, const struct rk_event *event);
+/* Whether the login may also learn the tag of an invalidation. */
+bool rk_access_shows_tag(const struct rk_login *login, const struct rk_event *event);
 
 /* "calls=100,in_flight=20,connections=5", in any order, some or none. RK_EINVAL. */
 RK_MUST_CHECK enum rk_status rk_limits_parse(struct rk_limits *out, struct rk_slice text);

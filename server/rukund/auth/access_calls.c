@@ -140,6 +140,12 @@ bool rk_access_allows_right(const struct rk_login *login, uint32_t right,
     return false;
 }
 
+bool rk_access_shows_tag(const struct rk_login *login, const struct rk_event *event)
+{
+    return rk_rights_cover(&login->who->rights, RK_OP_CACHE_GET,
+                           rk_rights_space(event->cache), event->tag);
+}
+
 bool rk_access_shows(const struct rk_login *login, const struct rk_event *event)
 {
     const struct rk_rights *rights = &login->who->rights;

@@ -35,6 +35,7 @@ void rk_redis_feed_on_change(void *context, const struct rk_redis_caches_change 
         .cache = change->cache.size != 0 ? change->cache : RK_SLICE_LITERAL("default"),
         .key = change->key,
         .prefix = change->prefix,
+        .tag = change->tag,
         .is_stored = change->is_stored,
     };
     const struct rk_host *host = engine->base->host;

@@ -75,6 +75,7 @@ static void add_data(struct rk_buf *out, const struct rk_event *event)
         add_text(out, "{\"cache\":", event->cache);
         if (event->key.size > 0) add_text(out, ",\"key\":", event->key);
         if (event->prefix.size > 0) add_text(out, ",\"prefix\":", event->prefix);
+        if (event->tag.size > 0) add_text(out, ",\"tag\":", event->tag);
         add_number(out, ",\"version\":", event->version);
         rk_buf_append_string(out, event->is_stored ? ",\"stored\":true" : "");
         break;

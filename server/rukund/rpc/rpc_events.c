@@ -151,6 +151,7 @@ static void write_key(struct rk_buf *out, const struct rk_event *event)
     write_text(out, "cache", event->cache);
     if (event->key.size > 0) write_text(out, "key", event->key);
     if (event->prefix.size > 0) write_text(out, "prefix", event->prefix);
+    if (event->tag.size > 0) write_text(out, "tag", event->tag);
     write_uint(out, "version", event->version);
     write_bool(out, "stored", event->is_stored);
 }
@@ -160,7 +161,9 @@ static uint32_t field_count(const struct rk_event *event)
 {
     switch (event->kind) {
     case RK_EVENT_LOCK_LOST: return event->session.size > 0 ? 4 : 3;
-    case RK_EVENT_INVALIDATE: return 3u + (event->key.size > 0) + (event->prefix.size > 0);
+    case RK_EVENT_INVALIDATE:
+        return 3u + (event->key.size > 0) + (event->prefix.size > 0) +
+               (event->tag.size > 0);
     default: return 1;
     }
 }

@@ -294,6 +294,18 @@ static void tell_one(struct rk_events *events, struct rk_subscriber *listener,
     if (told->event != NULL && !rk_access_shows(listener->login, told->event)) return;
     /* Behind a gap that it does not know of nothing else can be said. */
     if (listener->gaps[part] && told->event != NULL) return;
+    /* An entry that it may read can have a tag that it may not: then any entry may be gone.
+     */
+    struct rk_event untagged;
+    struct rk_told hidden;
+    if (told->event != NULL && told->event->tag.size != 0 &&
+        !rk_access_shows_tag(listener->login, told->event)) {
+        untagged = *told->event;
+        untagged.tag = RK_SLICE_EMPTY;
+        hidden = *told;
+        hidden.event = &untagged;
+        told = &hidden;
+    }
     listener->gaps[part] = !listener->told(listener, told);
     if (listener->gaps[part] && !rk_list_is_linked(&listener->behind))
         rk_list_push_back(&events->behind, &listener->behind);

@@ -52,6 +52,7 @@ def from_constants():
         "`publish_id`": request("RK_NAME_MAX"),
         "Message or cache value": setting("max_value_bytes"),
         "Items in a batch": request("RK_BATCH_MAX"),
+        "Tags of an entry": request("RK_TAGS_MAX", "RK_NAME_MAX"),
         "All items of one write": [constant("server/host/host.h", "RK_HOST_REQUEST_MAX")],
         "HTTP body or RPC message": setting("max_body_bytes"),
         "HTTP request headers": setting("max_header_bytes"),

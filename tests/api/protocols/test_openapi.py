@@ -187,6 +187,8 @@ def limits(schema, valid):
 
 
 def distinct(item, number):
+    if "value" in item:
+        return item | {"key": f"k{number}"}
     return {"resource": f"{item['resource']}-{number}"} if "resource" in item else item
 
 
@@ -417,8 +419,9 @@ def use_jobs(api):
 def use_caches(api):
     cache = next(api.names)
     api.do("cache.put", cache=cache, key="raw", value_base64="/w==", soft_ttl_ms=1)
-    api.do("cache.put", cache=cache, key="k", value=1, ttl_ms=LONG_MS, soft_ttl_ms=LONG_MS)
     wait_until(lambda: api.do("cache.get", cache=cache, key="raw").get("stale"), what="staleness")
+    api.do("cache.put", cache=cache, key="k", value=1, ttl_ms=LONG_MS, soft_ttl_ms=LONG_MS,
+           tags=["t"])
     api.do("cache.get", cache=cache, key="k")
     api.do("cache.get", cache=cache, key="missing", fill_ms=1000)
     api.do("cache.get", cache=cache, keys=["raw", "k", "missing"])
@@ -429,6 +432,8 @@ def use_caches(api):
     assert api.call("cache.put", {"cache": cache, "key": "k", "value": 1,
                                   "if_version": 0}).status in (409, 412)
     api.do("cache.delete", cache=cache, keys=["k", "missing"])
+    api.do("cache.configure", cache=cache, bytes_max=1 << 20)
+    api.do("cache.put", cache=cache, entries=[{"key": "large", "value": "x" * 200_000}])
 
 
 def use_tokens(api):

@@ -204,6 +204,12 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":null,\"if_absent\":true,\"ttl_ms\":$N}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"k1\",\"value\":\"filled\",\"fill_token\":\"$T\"}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"{$k}\",\"value\":7,\"fence\":$n,\"fence_name\":\"f$n\"}"},
+    {RK_OP_CACHE_PUT,
+     "{\"key\":\"$k\",\"value\":$n,\"ttl_ms\":9$N,\"tags\":[\"t$n\",\"t$n\"]}"},
+    {RK_OP_CACHE_PUT,
+     "{\"entries\":[{\"key\":\"$k\",\"value\":$n},{\"key\":\"batched\","
+     "\"value\":$N,\"ttl_ms\":9999$N,\"soft_ttl_ms\":$n,\"tags\":[\"kept\"]}]}"},
+    {RK_OP_CACHE_INVALIDATE, "{\"tags\":[\"t$n\",\"t$n\"]}"},
     {RK_OP_CACHE_DELETE, "{\"key\":\"$k\",\"cache\":\"$c\"}"},
     {RK_OP_CACHE_DELETE, "{\"key\":\"$K\",\"if_version\":$V}"},
     {RK_OP_CACHE_DELETE, "{\"keys\":[\"$k\",\"$k\"]}"},

@@ -305,7 +305,8 @@ static void from_table(struct workload *workload)
         abort();
     }
     ask(workload, &request);
-    if (request.op == RK_OP_CACHE_PUT && request.cache.size == 0)
+    if (request.op == RK_OP_CACHE_PUT && request.cache.size == 0 &&
+        request.entry_count == 0)
         copy_name(workload->last_key, request.key);
     rk_buf_fini(&json);
 }

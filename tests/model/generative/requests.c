@@ -325,6 +325,27 @@ static void draw_resources(struct generator *generator, struct rk_request *reque
     }
 }
 
+/* Consecutive keys, because an entry must not be named twice. */
+static void draw_entries(struct generator *generator, struct rk_request *request,
+                         uint32_t count)
+{
+    uint64_t names = count > generator->name_count ? count : generator->name_count;
+    uint64_t first = below(generator->random, names);
+    request->entry_count = count;
+    request->entries =
+        must(rk_arena_calloc(&generator->arena, count, sizeof(*request->entries)));
+    for (uint32_t i = 0; i < count; i++) {
+        struct rk_entry_in *entry = &request->entries[i];
+        char name[16];
+        for (uint32_t j = 0; j < rk_rules_entry.count; j++)
+            if (is_given(generator, &rk_rules_entry.rules[j]))
+                draw_field(generator, request, &rk_rules_entry.rules[j], entry, count - i);
+        (void)snprintf(name, sizeof(name), "n%u", (unsigned)((first + i) % names));
+        entry->key = copy(generator, name);
+        if (entry->soft_ttl_ms > entry->ttl_ms) entry->soft_ttl_ms = entry->ttl_ms;
+    }
+}
+
 static void draw_fields(struct generator *generator, struct rk_request *request)
 {
     const struct rk_op_info *op = rk_op_info(request->op);
@@ -336,7 +357,9 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
         const struct rk_field_rule *rule = &op->rules[i];
         uint8_t kind = rk_field_info(rule->field)->kind;
         bool is_form = (rule->flags & RK_RULE_ONE_OF) != 0; /* the single one comes first */
-        if (is_form ? forms++ != form : !is_given(generator, rule)) continue;
+        bool is_value = request->op == RK_OP_CACHE_PUT && rule->field == RK_FIELD_VALUE;
+        if (request->entry_count != 0 && rule->excludes == RK_PARTNER(ENTRIES)) continue;
+        if (is_form ? forms++ != form : !is_value && !is_given(generator, rule)) continue;
         if (is_form) request->is_bulk = form == 1 && request->op != RK_OP_SCHEDULE_SET;
         if (rk_field_owner(rule->field) == RK_OWNER_MESSAGE) {
             if (is_form) draw_messages(generator, request, rk_rules_message, 1);
@@ -345,6 +368,8 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
         if (kind == RK_KIND_MESSAGES)
             draw_messages(generator, request, rk_item_rules(rule),
                           draw_count(generator, rule));
+        else if (kind == RK_KIND_ENTRIES)
+            draw_entries(generator, request, draw_count(generator, rule));
         else if (kind == RK_KIND_RESOURCES)
             draw_resources(generator, request, draw_count(generator, rule));
         else

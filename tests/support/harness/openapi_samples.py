@@ -13,7 +13,11 @@ def forms(schema):
     for part in schema.get("allOf", []):
         choices = [one["required"] for one in part.get("oneOf", [])
                    if not one["required"][0].endswith("_json")]
-        found = [names + choice for names in found for choice in choices] or found
+        # A field that is in two choices settles both.
+        shared = {name for names in found for name in names if [name] in choices}
+        found = [names + choice for names in found if not shared & set(names)
+                 for choice in choices if choice[0] not in shared] + [
+            names for names in found if shared & set(names) or not choices]
     return found
 
 
@@ -44,6 +48,7 @@ class Sample:
         if self.operation == "jobset.info":  # A wait ends at once.
             do("jobset.seal", topic=name, name=name)
         if self.area == "cache":
+            do("cache.configure", cache=name, ttl_ms=LONG_MS)  # Tags need a TTL.
             known["if_version"] = do("cache.put", cache=name, key="k", value=1)["version"]
         if self.operation in ("token.rotate", "token.revoke", "token.access_key"):
             do("token.create", name=name, role="app")
@@ -63,6 +68,7 @@ class Sample:
             "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
             "timezone": "UTC", "on_complete": step, "on_success": step, "on_abort": step,
             "jobset_keys": ["k"], "jobset_hashes": ["0123456789abcdef"], "json_values": ["1"],
+            "tags": ["t"], "entries": [{"key": "k", "value": 1}],
         } | self.known
         if self.operation.endswith("subscribe"):
             values["to"] = f"{self.name}-copy"

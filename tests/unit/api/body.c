@@ -37,6 +37,7 @@ json_t *body_sample(const struct rk_field_rule *rule)
     case RK_KIND_VALUE:
         return json_pack("{s:[i,f,n,b], s:s}", "a", 1, 2.5, 1, "b", "\xc3\xa9");
     case RK_KIND_STRINGS: return json_pack("[s,s]", "one", "two");
+    case RK_KIND_ENTRIES:
     case RK_KIND_MESSAGES: return json_pack("[o]", object_of(rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return json_pack("[o]", object_of(rk_rules_resource));
     case RK_KIND_HEADERS: return json_pack("{s:s,s:s}", "trace", "1", "empty", "");
@@ -60,6 +61,7 @@ json_t *body_minimal(const struct rk_op_info *info)
         if (json_is_integer(sample)) json_integer_set(sample, (json_int_t)rule->max);
         json_object_set_new(body, rk_field_info(rule->field)->name, sample);
     }
+    if (info->op == RK_OP_CACHE_PUT) json_object_set_new(body, "value", json_integer(1));
     return body;
 }
 

@@ -35,8 +35,14 @@ static void fill_lists(struct rk_reply *out)
     static struct rk_result results[] = {{TEXT("d1"), RK_OK, 7, true},
                                          {TEXT("d2"), RK_ESTALE, 0, false}};
     static struct rk_entry_out entries[] = {
-        {TEXT("k1"), true, true, {TEXT("\x93\x01\x02\x03"), RK_ENCODING_MSGPACK}, 5, false},
-        {TEXT("k2"), false, false, {{NULL, 0}, RK_ENCODING_NONE}, 0, false},
+        {TEXT("k1"),
+         true,
+         true,
+         {TEXT("\x93\x01\x02\x03"), RK_ENCODING_MSGPACK},
+         5,
+         {NULL, 0},
+         false},
+        {TEXT("k2"), false, false, {{NULL, 0}, RK_ENCODING_NONE}, 0, {NULL, 0}, false},
     };
     static struct rk_listed listed[] = {
         {TEXT("one"), RK_MODE_SHARED, 1, 2, 3, 4, 5, {NULL, 0}, 0, 0, 0, 0}};

@@ -74,6 +74,8 @@ static void add_partner(json_t *body, enum rk_field field, size_t count)
     } else if (field == RK_FIELD_RESULTS || field == RK_FIELD_NEW_DATA) {
         json_object_del(body, "id");
         json_object_set_new(body, "ids", copies(json_string("id"), count));
+    } else if (field == RK_FIELD_ENTRIES) {
+        json_object_del(body, "value");
     }
 }
 
@@ -164,6 +166,9 @@ static json_t *list_of(const struct rk_field_rule *rule, size_t count)
             if (rule->field == RK_FIELD_PUBLISH)
                 json_object_set_new(item, "topic", json_string("t"));
             break;
+        case RK_KIND_ENTRIES:
+            item = json_pack("{s:o, s:i}", "key", json_sprintf("%zu", i), "value", 1);
+            break;
         default: item = json_pack("{s:o}", "resource", json_sprintf("%zu", i));
         }
         json_array_append_new(list, item);
@@ -226,6 +231,7 @@ static bool is_right_type(const struct rk_field_info *info, const json_t *json)
     case RK_KIND_BOOL: return json_is_boolean(json);
     case RK_KIND_STRINGS:
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES: return json_is_array(json);
     case RK_KIND_HEADERS:
     case RK_KIND_MESSAGE:
@@ -254,6 +260,7 @@ static void check_spot(struct fixture *fixture, const struct spot *spot)
     case RK_KIND_WORD: check_texts(fixture, spot); return;
     case RK_KIND_STRINGS:
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES: check_lists(fixture, spot); return;
     case RK_KIND_HEADERS: check_headers(fixture, spot); return;
     case RK_KIND_VALUE: check_values(fixture, spot); return;

@@ -86,6 +86,7 @@ static void pack_field(struct rk_buf *out, const struct rk_field_rule *rule)
             pack_name(out, below(4));
         return;
     case RK_KIND_MESSAGES:
+    case RK_KIND_ENTRIES:
     case RK_KIND_RESOURCES:
         for (rk_pack_array(out, count); count > 0; count--)
             pack_object(out, rk_item_rules(rule), (struct rk_rules){NULL, 0});
@@ -104,6 +105,7 @@ static void pack_object(struct rk_buf *out, struct rk_rules own, struct rk_rules
         const struct rk_field_rule *rule =
             at < own.count ? &own.rules[at] : &common.rules[at - own.count];
         uint32_t percent = rule->flags == RK_RULE_REQUIRED ? 97
+                           : rule->field == RK_FIELD_VALUE ? 80
                            : rule->flags != 0              ? 50
                                                            : 12;
         if (below(100) >= percent) continue;

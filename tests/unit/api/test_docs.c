@@ -79,10 +79,10 @@ static void test_openapi_requires_fields_with_several_names(void **state)
     json_t *root = json_loadb((const char *)out.data, out.size, 0, NULL);
     const json_t *schemas = json_object_get(json_object_get(root, "components"), "schemas");
     json_t *all_of = json_object_get(json_object_get(schemas, "cache.put"), "allOf");
-    json_t *wanted =
-        json_pack("{s:[{s:[s]}, {s:[s]}]}", "oneOf", "required", "key", "required", "k");
-    assert_int_equal(json_array_size(all_of), 2); /* key, value */
-    assert_true(json_equal(json_array_get(all_of, 0), wanted));
+    json_t *wanted = json_pack("{s:[{s:[s]}, {s:[s]}, {s:[s]}]}", "oneOf", "required",
+                               "key", "required", "k", "required", "entries");
+    assert_int_equal(json_array_size(all_of), 2); /* value, key */
+    assert_true(json_equal(json_array_get(all_of, 1), wanted));
     json_decref(wanted);
     json_decref(root);
     rk_buf_fini(&out);
@@ -139,7 +139,7 @@ static bool has_request_field(struct rk_rules list, int field)
         if (own == field ||
             (own == RK_FIELD_UNIQUE && has_request_field(rk_rules_unique, field)) ||
             ((own == RK_FIELD_RESOURCES || own == RK_FIELD_PUBLISH ||
-              own == RK_FIELD_ON_COMPLETE) &&
+              own == RK_FIELD_ON_COMPLETE || own == RK_FIELD_ENTRIES) &&
              has_request_field(rk_item_rules(&list.rules[i]), field)))
             return true;
     }

@@ -14,7 +14,7 @@
 static struct rk_lru_copy copy_of(const char *value, uint64_t version, uint64_t read_us)
 {
     return (struct rk_lru_copy){
-        rk_slice_of_string(value), version, read_us, UINT64_MAX, UINT64_MAX, 1};
+        rk_slice_of_string(value), NONE, version, read_us, UINT64_MAX, UINT64_MAX, 1};
 }
 
 static void keep(struct rk_lru *lru, struct rk_slice key, const char *value,
@@ -109,6 +109,28 @@ static void test_an_invalidation_removes_up_to_its_version(void **state)
     rk_lru_fini(&lru);
 }
 
+static void test_a_tag_removes_its_copies_and_reads_under_way(void **state)
+{
+    struct rk_lru lru;
+    struct rk_lru_copy copy = copy_of("1", 5, 10);
+    (void)state;
+    assert_int_equal(rk_lru_init(&lru, 1 << 20), RK_OK);
+    copy.tags = rk_slice_of("t", 2);
+    keep(&lru, TEXT("plain"), "1", 5, 10);
+    rk_lru_keep(&lru, rk_lru_ticket(&lru, NONE, TEXT("a")), NONE, TEXT("a"), &copy);
+    struct rk_lru_ticket ticket = rk_lru_ticket(&lru, NONE, TEXT("b"));
+    rk_lru_invalidate_tag(&lru, TEXT("other cache"), TEXT("t"));
+    assert_true(has(&lru, TEXT("a"), "1"));
+    rk_lru_invalidate_tag(&lru, NONE, TEXT("t"));
+    rk_lru_keep(&lru, ticket, NONE, TEXT("b"), &copy);
+    assert_false(has(&lru, TEXT("a"), "1"));
+    assert_false(has(&lru, TEXT("b"), "1"));
+    assert_true(has(&lru, TEXT("plain"), "1"));
+    rk_lru_keep(&lru, rk_lru_ticket(&lru, NONE, TEXT("a")), NONE, TEXT("a"), &copy);
+    assert_true(has(&lru, TEXT("a"), "1"));
+    rk_lru_fini(&lru);
+}
+
 static void test_life_ends(void **state)
 {
     struct rk_lru lru;
@@ -174,6 +196,7 @@ int main(void)
         cmocka_unit_test(test_an_older_read_replaces_nothing),
         cmocka_unit_test(test_an_invalidation_voids_reads_under_way),
         cmocka_unit_test(test_an_invalidation_removes_up_to_its_version),
+        cmocka_unit_test(test_a_tag_removes_its_copies_and_reads_under_way),
         cmocka_unit_test(test_life_ends),
         cmocka_unit_test(test_it_is_bounded),
         cmocka_unit_test(test_want_of_memory_keeps_nothing),

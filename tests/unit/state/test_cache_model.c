@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 60, SMALL = 0, MAIN = 1, VALUE_MAX = 6000, BOUND = 70000 };
+enum { KEYS = 60, TAGS = 5, SMALL = 0, MAIN = 1, VALUE_MAX = 6000, BOUND = 70000 };
 
 struct model_entry {
     bool is_there;
@@ -29,7 +29,10 @@ struct model_entry {
     uint64_t floor;
     int queue;
     int frequency;
+    unsigned tags; /* a bit for each */
 };
+
+static const char *const tag_names[TAGS] = {"a", "b", "c", "d", "e"};
 
 struct model {
     struct bench *bench;
@@ -39,6 +42,8 @@ struct model {
     int queues[2][KEYS]; /* keys, oldest first */
     int counts[2];
     uint64_t evicted, expired;
+    uint64_t tag_floors[TAGS];
+    uint64_t untagged_count, void_tag_count; /* of entries, and of puts */
     char names[KEYS][16];
     char value[VALUE_MAX + 1];
 };
@@ -52,7 +57,9 @@ static uint64_t pick(struct model *model, uint64_t bound)
 
 static uint64_t cost(const struct model_entry *entry)
 {
-    return RK_ENTRY_BYTES + 16 + (entry->size + 15) / 16 * 16; /* all names are short */
+    uint64_t links = entry->tags != 0 ? 1u + (unsigned)__builtin_popcount(entry->tags) : 0;
+    return RK_ENTRY_BYTES + 16 + (entry->size + 15) / 16 * 16 + /* all names are short */
+           links * RK_TAG_LINK_BYTES;
 }
 
 static uint64_t bytes_in(const struct model *model, int queue)
@@ -61,6 +68,15 @@ static uint64_t bytes_in(const struct model *model, int queue)
     for (int i = 0; i < model->counts[queue]; i++)
         sum += cost(&model->entries[model->queues[queue][i]]);
     return sum;
+}
+
+static uint64_t all_bytes(const struct model *model)
+{
+    unsigned tags = 0;
+    for (int key = 0; key < KEYS; key++)
+        if (model->entries[key].is_there) tags |= model->entries[key].tags;
+    return bytes_in(model, SMALL) + bytes_in(model, MAIN) +
+           (uint64_t)__builtin_popcount(tags) * (RK_TAG_BYTES + 16);
 }
 
 static void leave(struct model *model, int key)
@@ -108,7 +124,7 @@ static int oldest(const struct model *model, int queue, int keep)
 
 static void shrink(struct model *model, int keep)
 {
-    while (bytes_in(model, SMALL) + bytes_in(model, MAIN) > BOUND) {
+    while (all_bytes(model) > BOUND) {
         int small = oldest(model, SMALL, keep);
         int large = oldest(model, MAIN, keep);
         if (model->is_lru) {
@@ -159,6 +175,7 @@ static void model_put(struct model *model, int key, struct model_entry next)
         drop(model, key);
         model->expired++;
     }
+    if (entry->is_there && (entry->tags != 0) != (next.tags != 0)) drop(model, key);
     if (entry->is_there) {
         use(model, key);
     } else {
@@ -168,6 +185,7 @@ static void model_put(struct model *model, int key, struct model_entry next)
     }
     entry->size = next.size;
     entry->fill = next.fill;
+    entry->tags = next.tags;
     entry->expires_at = next.expires_at;
     entry->soft_at = next.soft_at;
     entry->version = model->bench->index;
@@ -183,10 +201,25 @@ static struct rk_request request_of(struct model *model, enum rk_op op, int key)
     return request;
 }
 
+/* One to three tags, which may repeat. Returns their bits. */
+static unsigned pick_tags(struct model *model, struct rk_strings *out,
+                          struct rk_slice names[3])
+{
+    unsigned bits = 0;
+    *out = (struct rk_strings){names, 1 + (uint32_t)pick(model, 3)};
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint64_t tag = pick(model, TAGS);
+        names[i] = text_slice(tag_names[tag]);
+        bits |= 1u << tag;
+    }
+    return bits;
+}
+
 static enum rk_status expected_of_put(const struct model *model, int key,
                                       const struct rk_request *request)
 {
     uint64_t version = is_live(model, key) ? model->entries[key].version : 0;
+    if (request->tags.count != 0 && request->ttl_ms == 0) return RK_EINVAL;
     if (request->if_absent && version != 0) return RK_EEXIST;
     if (RK_HAS(request, IF_VERSION) && request->if_version != version) return RK_EVERSION;
     return RK_OK;
@@ -202,7 +235,9 @@ static void do_put(struct model *model)
     request.value =
         (struct rk_value){rk_slice_of(model->value, next.size), RK_ENCODING_RAW};
     RK_SET(&request, VALUE);
-    if (pick(model, 4) == 0) {
+    struct rk_slice names[3];
+    if (pick(model, 2) == 0) next.tags = pick_tags(model, &request.tags, names);
+    if (next.tags != 0 ? pick(model, 20) != 0 : pick(model, 4) == 0) {
         request.ttl_ms = 1 + pick(model, 500);
         RK_SET(&request, TTL_MS);
         next.expires_at = model->bench->now + request.ttl_ms;
@@ -240,6 +275,10 @@ static void do_get(struct model *model)
     assert_int_equal(reply->stale,
                      entry->soft_at != 0 && model->bench->now >= entry->soft_at);
     assert_int_equal(reply->value.bytes.size, entry->size);
+    assert_int_equal(reply->tags.count, __builtin_popcount(entry->tags));
+    for (int tag = 0; tag < TAGS; tag++)
+        assert_int_equal(rk_strings_have(reply->tags, text_slice(tag_names[tag])),
+                         entry->tags >> tag & 1);
     if (entry->size != 0) assert_int_equal(reply->value.bytes.data[0], entry->fill);
 }
 
@@ -270,6 +309,63 @@ static void do_invalidate(struct model *model)
         model->entries[key].floor = model->bench->index;
     }
     assert_int_equal(count, 0);
+}
+
+static void do_batch(struct model *model)
+{
+    enum { MOST = 4, TOO_LARGE = BOUND / 8 };
+    static char value[TOO_LARGE];
+    struct rk_entry_in entries[MOST] = {0};
+    struct model_entry next[MOST] = {0};
+    struct rk_slice names[MOST][3];
+    uint32_t count = 1 + (uint32_t)pick(model, MOST);
+    int first = (int)pick(model, KEYS - MOST);
+    memset(value, 'B', sizeof(value));
+    for (uint32_t i = 0; i < count; i++) {
+        next[i].size = pick(model, 8) == 0 ? TOO_LARGE : pick(model, VALUE_MAX);
+        next[i].fill = 'B';
+        entries[i].key = text_slice(model->names[first + (int)i]);
+        entries[i].value =
+            (struct rk_value){rk_slice_of(value, next[i].size), RK_ENCODING_RAW};
+        if (pick(model, 2) == 0) continue;
+        next[i].tags = pick_tags(model, &entries[i].tags, names[i]);
+        entries[i].ttl_ms = 1000;
+        entries[i].soft_ttl_ms = 50;
+        next[i].expires_at = model->bench->now + 1000;
+        next[i].soft_at = model->bench->now + 50;
+    }
+    struct rk_request request = {
+        .op = RK_OP_CACHE_PUT, .entries = entries, .entry_count = count, .is_bulk = true};
+    const struct rk_reply *reply = bench_call(model->bench, &request);
+    assert_int_equal(reply->result_count, count);
+    for (uint32_t i = 0; i < count; i++) {
+        bool fits = next[i].size != TOO_LARGE;
+        assert_int_equal(reply->results[i].status, fits ? RK_OK : RK_ESIZE);
+        assert_int_equal(reply->results[i].version, fits ? model->bench->index : 0);
+        if (fits) model_put(model, first + (int)i, next[i]);
+    }
+}
+
+/* No timer is due before it, and all have run after it. */
+static void do_invalidate_tags(struct model *model)
+{
+    struct rk_request request = {.op = RK_OP_CACHE_INVALIDATE};
+    struct rk_slice names[3];
+    unsigned tags = pick_tags(model, &request.tags, names);
+    bench_pass(model->bench, 0);
+    model_expire(model);
+    assert_true(bench_call(model->bench, &request)->ok);
+    for (int tag = 0; tag < TAGS; tag++)
+        if ((tags >> tag & 1) != 0) model->tag_floors[tag] = model->bench->index;
+    for (int key = 0; key < KEYS; key++) {
+        struct model_entry *entry = &model->entries[key];
+        if (!entry->is_there || (entry->tags & tags) == 0) continue;
+        drop(model, key);
+        model->untagged_count++;
+        if (entry->soft_at != 0 && entry->soft_at <= model->bench->now)
+            entry->floor = model->bench->index; /* somebody may be refreshing it */
+    }
+    bench_pass(model->bench, 0);
 }
 
 /* A batch of recency with some keys, known or not. */
@@ -309,16 +405,27 @@ static void do_fill(struct model *model)
     RK_SET(&request, VALUE);
     request.fill_token = text_slice(text);
     RK_SET(&request, FILL_TOKEN);
+    struct model_entry next = {.size = 1, .fill = 'f'};
+    struct rk_slice names[3];
+    if (pick(model, 2) == 0) {
+        next.tags = pick_tags(model, &request.tags, names);
+        request.ttl_ms = 1000;
+        next.expires_at = model->bench->now + 1000;
+    }
+    for (int tag = 0; tag < TAGS && !is_void; tag++) {
+        is_void = (next.tags >> tag & 1) != 0 && model->tag_floors[tag] > token.index;
+        model->void_tag_count += is_void;
+    }
     const struct rk_reply *reply = bench_call(model->bench, &request);
     assert_int_equal(reply->status, is_void ? RK_EVOID : RK_OK);
-    if (!is_void) model_put(model, key, (struct model_entry){.size = 1, .fill = 'f'});
+    if (!is_void) model_put(model, key, next);
 }
 
 static void check_all(struct model *model)
 {
     struct rk_request request = {.op = RK_OP_CACHE_STATS};
     const struct rk_cache_stats *stats = bench_query(model->bench, &request)->cache_stats;
-    assert_int_equal(stats->bytes, bytes_in(model, SMALL) + bytes_in(model, MAIN));
+    assert_int_equal(stats->bytes, all_bytes(model));
     assert_int_equal(stats->entries, model->counts[SMALL] + model->counts[MAIN]);
     assert_int_equal(stats->evicted, model->evicted);
     assert_int_equal(stats->expired, model->expired);
@@ -331,8 +438,12 @@ static void check_all(struct model *model)
 static void step(struct model *model)
 {
     uint64_t what = pick(model, 100);
-    if (what < 35) {
+    if (what < 31) {
         do_put(model);
+    } else if (what < 36) {
+        do_batch(model);
+    } else if (what < 38) {
+        do_invalidate_tags(model);
     } else if (what < 60) {
         do_get(model);
     } else if (what < 62) {
@@ -380,7 +491,7 @@ static void run(uint64_t seed, bool is_lru)
     struct model *model = calloc(1, sizeof(*model));
     assert_non_null(model);
     model->bench = bench_new();
-    bench_raise(model->bench, RK_PREFIXES_VERSION);
+    bench_raise(model->bench, RK_CONTROLS_VERSION);
     model->is_lru = is_lru;
     name_keys(model);
     rk_random_init(&model->random, seed);
@@ -394,7 +505,8 @@ static void run(uint64_t seed, bool is_lru)
         step(model);
         if (i % 10 == 0) check_all(model);
     }
-    assert_true(model->evicted > 50);
+    assert_true(model->evicted > 50 && model->untagged_count > 20 &&
+                model->void_tag_count > 0);
     check_all(model);
     bench_check_replay(model->bench);
     bench_free(model->bench);

@@ -222,7 +222,7 @@ export class Cache<T = unknown> {
     checkOptions(options, INVALIDATE_OPTIONS);
     checkDefined(options, "prefix");
     const fields = { cache: this.name, prefix: options.prefix };
-    return (await this.core.request("cache.invalidate", fields, options)).count;
+    return (await this.core.request("cache.invalidate", fields, options)).count ?? 0;
   }
 
   /** Changes the cache's settings, and creates the cache if necessary. */
@@ -252,6 +252,6 @@ export class Cache<T = unknown> {
       if_absent: options.ifAbsent === false ? undefined : options.ifAbsent,
       fence: fenceOf(options),
       fence_name: options.fenceName,
-    }, options)).version;
+    }, options)).version ?? 0;
   }
 }

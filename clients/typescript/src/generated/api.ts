@@ -302,6 +302,8 @@ export interface CacheGetResponse {
   soft_ttl_ms?: number;
   /** Present if this client should compute the value. Pass it to `cache.put`. */
   fill_token?: string;
+  /** Tags of the entry, if it has any. */
+  tags?: string[];
   /** One item per key, in request order. Present if the request had `keys`. */
   entries?: CacheGetEntry[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -322,6 +324,8 @@ export interface CacheGetEntry {
   version?: number;
   /** Present and true if the soft TTL has expired. */
   stale?: boolean;
+  /** Tags of the entry, if it has any. */
+  tags?: string[];
 }
 
 /**
@@ -366,7 +370,8 @@ export interface CacheSample {
 /**
  * The request of `cache.invalidate`.
  *
- * Deletes all entries of a cache, or those with a key prefix. The cache keeps its settings.
+ * Deletes all entries of a cache, or those with a key prefix or a tag. The cache keeps its
+ * settings.
  *
  * Permission: `cache.invalidate`. Built-in roles: `admin`, `app`.
  */
@@ -375,14 +380,19 @@ export interface CacheInvalidateRequest {
   cache?: string | undefined;
   /** Delete only entries whose key starts with this prefix. Default: all keys. */
   prefix?: string | undefined;
+  /**
+   * Delete only entries with any of these tags. The cost does not depend on their number. Not
+   * allowed with `prefix`.
+   */
+  tags?: readonly string[] | undefined;
 }
 
 /** The response of `cache.invalidate`. */
 export interface CacheInvalidateResponse {
   /** Always true. */
   ok: boolean;
-  /** Number of entries deleted. */
-  count: number;
+  /** Number of entries deleted. Absent if the request had `tags`. */
+  count?: number;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -451,39 +461,55 @@ export interface FoundCache {
  * `too_large`.
  *
  * Permission: `cache.put`. Built-in roles: `admin`, `app`.
+ *
+ * Pass exactly one of `key` and `entries`.
  */
 export interface CachePutRequest {
-  /** Key of the entry. */
-  key: string;
+  /** Key of the entry. Requires `value`. */
+  key?: string | undefined;
+  /**
+   * Entries with different keys to store in one request. It is not atomic: an entry that does not
+   * fit the cache fails alone. An invalid or forbidden entry rejects the whole request.
+   */
+  entries?: readonly CachePutEntry[] | undefined;
   /**
    * Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by
    * default) if that is less.
    */
-  value: unknown;
+  value?: unknown;
   /** Name of the cache. Default: `default`. */
   cache?: string | undefined;
-  /** Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`. */
+  /**
+   * Time to live of the entry in milliseconds. Not allowed with `entries`. Default: the cache's
+   * `ttl_ms`.
+   */
   ttl_ms?: number | undefined;
   /**
    * Milliseconds until the entry becomes stale. A stale entry is still returned while one client
-   * refreshes it. It must not exceed `ttl_ms`.
+   * refreshes it. It must not exceed `ttl_ms`. Not allowed with `entries`.
    */
   soft_ttl_ms?: number | undefined;
   /**
+   * Names by which `cache.invalidate` can delete the entry. They replace its earlier tags. The
+   * entry needs a TTL, which can be the cache's. Not allowed with `entries`.
+   */
+  tags?: readonly string[] | undefined;
+  /**
    * Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires
-   * that the entry does not exist.
+   * that the entry does not exist. Not allowed with `entries`.
    */
   if_version?: number | undefined;
-  /** Fail with `exists` if the entry exists. */
+  /** Fail with `exists` if the entry exists. Not allowed with `entries`. */
   if_absent?: boolean | undefined;
   /**
    * Fill token from `cache.get`. The request fails with `void_token` if the key was written,
-   * deleted or invalidated after the token was issued.
+   * deleted or invalidated after the token was issued, or if one of `tags` was invalidated. Not
+   * allowed with `entries`.
    */
   fill_token?: string | undefined;
   /**
    * Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen
-   * under the same `fence_name`.
+   * under the same `fence_name`. Not allowed with `entries`.
    */
   fence?: number | undefined;
   /**
@@ -499,14 +525,46 @@ export interface CachePutRequest {
   use_reserve?: boolean | undefined;
 }
 
+/** An item of `entries` in CachePutRequest. */
+export interface CachePutEntry {
+  /** Key of the entry. */
+  key: string;
+  /**
+   * Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by
+   * default) if that is less.
+   */
+  value: unknown;
+  /** Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`. */
+  ttl_ms?: number | undefined;
+  /** Milliseconds until the entry becomes stale. */
+  soft_ttl_ms?: number | undefined;
+  /** Tags of the entry. */
+  tags?: readonly string[] | undefined;
+}
+
 /** The response of `cache.put`. */
 export interface CachePutResponse {
   /** Always true. */
   ok: boolean;
-  /** New version of the entry. */
-  version: number;
+  /** New version of the entry. Present if the request had `key`. */
+  version?: number;
+  /**
+   * One result per entry, in request order. Present if the request had `entries`. `ok` is false if
+   * any has a `code`.
+   */
+  results?: CachePutResult[];
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
+}
+
+/** An item of `results` in CachePutResponse. */
+export interface CachePutResult {
+  /** The key from the request. */
+  key: string;
+  /** New version of the entry, if it was stored. */
+  version?: number;
+  /** Error code if it was not stored: `too_large` or `full`. */
+  code?: string;
 }
 
 /**

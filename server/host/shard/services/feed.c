@@ -3,7 +3,7 @@
 #include "base/alloc.h"
 
 enum {
-    TEXT_COUNT = 7,
+    TEXT_COUNT = 8,
     TEXT_ALIGN = 16,
     MEMORY_DIVISOR = 16, /* for the feeds of all groups */
 };
@@ -76,7 +76,7 @@ void rk_feed_put(struct rk_feed *feed, const struct rk_event *event)
 {
     const struct rk_slice texts[TEXT_COUNT] = {
         event->owner, event->session, event->resource, event->topic,
-        event->cache, event->key,     event->prefix};
+        event->cache, event->key,     event->prefix,   event->tag};
     size_t size = 0;
     for (int i = 0; i < TEXT_COUNT; i++)
         size += texts[i].size;
@@ -143,9 +143,9 @@ bool rk_feed_get(struct rk_event *out, const struct rk_feed *feed, uint64_t numb
                              .fence = record->fence,
                              .version = record->version,
                              .is_stored = record->is_stored};
-    struct rk_slice *const texts[TEXT_COUNT] = {&out->owner, &out->session, &out->resource,
-                                                &out->topic, &out->cache,   &out->key,
-                                                &out->prefix};
+    struct rk_slice *const texts[TEXT_COUNT] = {&out->owner,  &out->session, &out->resource,
+                                                &out->topic,  &out->cache,   &out->key,
+                                                &out->prefix, &out->tag};
     const uint8_t *at = record->texts;
     for (int i = 0; i < TEXT_COUNT; i++) {
         *texts[i] = rk_slice_of(at, record->sizes[i]);

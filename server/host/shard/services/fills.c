@@ -22,6 +22,7 @@ struct rk_fill {
     uint32_t failure_count;    /* tokens that were released without a value */
     uint32_t offer_count;      /* tokens that the woken waiters may still take */
     bool is_vacant;            /* no token was issued since the last one ended */
+    bool is_void;              /* a tag of its value has made that token void */
     size_t cache_size;
     size_t name_size;
     uint8_t name[]; /* cache, NUL, key */
@@ -195,7 +196,7 @@ static bool has_turn(const struct rk_call *call, const struct rk_fill *fill,
 static void issue(struct rk_group *group, struct rk_fill *fill, uint64_t fill_ms)
 {
     if (fill->offer_count > 0) fill->offer_count--;
-    fill->is_vacant = false;
+    fill->is_vacant = fill->is_void = false;
     fill->issued_ms = rk_loop_now(group->loop);
     fill->index = rk_machine_index(group->machine);
     end_at(group, fill, fill->issued_ms + fill_ms);
@@ -289,13 +290,31 @@ void rk_group_cache_changed(struct rk_group *group, struct rk_slice cache,
         look_at(group, RK_CONTAINER(node, struct rk_fill, node));
 }
 
+/* Only the put shows which tags the value has. */
+void rk_call_fill_void(const struct rk_call *call)
+{
+    struct rk_group *group = call->group;
+    struct rk_request request;
+    struct rk_fill_token token;
+    if (group->fills.count == 0 ||
+        rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena) !=
+            RK_OK ||
+        request.tags.count == 0 || rk_fill_token_parse(&token, request.fill_token) != RK_OK)
+        return;
+    struct rk_fill *fill = fill_find(group, cache_of(&request), request.key);
+    if (fill == NULL || token.index != fill->index) return;
+    fill->is_void = true;
+    look_at(group, fill);
+}
+
 /* Whether the one who fills it can still do so. */
 static bool is_good(const struct rk_group *group, const struct rk_fill *fill)
 {
     struct rk_slice cache = rk_slice_of(fill->name, fill->cache_size);
     struct rk_slice key = rk_slice_of(fill->name + fill->cache_size + 1,
                                       fill->name_size - fill->cache_size - 1);
-    return rk_machine_cache_need(group->machine, cache, key, rk_group_time(group)) !=
+    return !fill->is_void &&
+           rk_machine_cache_need(group->machine, cache, key, rk_group_time(group)) !=
                RK_CACHE_FRESH &&
            rk_machine_may_fill(group->machine, cache, key, fill->index);
 }

@@ -5,6 +5,7 @@
 -- the last only at the first time, or a refusal: {'range'},
 -- {'full'}, {'number'}, {'reused'}, {'gone'}, {'convert', version, value, encoding}.
 --- @include "caches/cache_records.lua"
+--- @include "caches/cache_tags.lua"
 local before, too_late = recall()
 if too_late then return {too_late} end
 if before then
@@ -12,6 +13,8 @@ if before then
     if not space then return {'reused'} end
     return {'ok', tonumber(string.sub(before, 1, space - 1)), string.sub(before, space + 1)}
 end
+local unsettled = tags_settle(ARGV[RK_CHANGE_VERDICT])
+if unsettled then return unsettled end
 if lacks_record_room() then return {'full'} end
 local old = redis.call('HMGET', KEYS[1], 'value', 'version', 'encoding')
 local version = old[1] and tonumber(old[2]) or 0

@@ -3,6 +3,7 @@
 -- KEYS: entry, fill, request, rules.
 -- Answer: {'ok', version, deleted}, {'version', version}, {'full'}, {'reused'} or {'gone'}.
 --- @include "caches/cache_shared_records.lua"
+--- @include "caches/cache_tags.lua"
 local before, too_late = recall_anywhere()
 if too_late then return {too_late} end
 if before then
@@ -17,6 +18,8 @@ if tombstone then
     local hash, deleted_version = struct.unpack('<I5I7', tombstone)
     if hash == request_hash() then return {'ok', deleted_version, 1} end
 end
+local unsettled = tags_settle(ARGV[RK_CHANGE_VERDICT])
+if unsettled then return unsettled end
 local old = redis.call('HGET', KEYS[1], 'version')
 local version = tonumber(old or 0)
 if ARGV[RK_DELETE_IF_VERSION] ~= '' and tonumber(ARGV[RK_DELETE_IF_VERSION]) ~= version then

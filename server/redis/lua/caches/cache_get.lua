@@ -1,13 +1,15 @@
 -- Reads one entry, and deals out the right to fill a miss.
 --
 -- KEYS: entry, fill, rules.
--- Answer: {now_us, found, value, encoding, version, ttl_ms, soft_ms, token, busy_ms}.
+-- Answer: {now_us, found, value, encoding, version, ttl_ms, soft_ms, token, busy_ms, tags, unchecked}.
+-- The last two are only for an entry with tags. unchecked: 1 if the node must check them.
 -- ttl_ms and soft_ms are what is left, -1 for no bound. token: the time of the grant in
 -- microseconds, 0 if none was given; busy_ms: how long another caller may still fill.
 -- If the value is larger than asked for, the answer is its size alone: {size}.
 --- @include "caches/cache_headroom.lua"
 --- @include "caches/cache_cleared.lua"
 --- @include "caches/cache_reader.lua"
+--- @include "caches/cache_tags.lua"
 --- @include "lib/json_text.lua"
 --- @include "lib/notify.lua"
 if ARGV[RK_GET_SIZE_MAX] ~= '0' then
@@ -36,7 +38,9 @@ if ARGV[RK_UNFILL_TOKEN] and not token_of(ARGV[RK_GET_READER]) then
         end
     end
 end
-local entry = redis.call('HMGET', KEYS[1], 'value', 'encoding', 'version', 'soft')
+local entry = redis.call('HMGET', KEYS[1], 'value', 'encoding', 'version', 'soft', 'tags')
+local is_valid = not entry[5] or tags_check(entry[5], ARGV[RK_GET_VERDICT])
+if is_valid == false then entry = {false} end
 local is_found = entry[1] ~= false
 local ttl, soft = -1, -1
 if is_found then
@@ -44,7 +48,7 @@ if is_found then
     if entry[4] then soft = math.max(0, math.ceil((tonumber(entry[4]) - now) / 1000)) end
 end
 local token, busy = 0, 0
-if fill_ms > 0 and (not is_found or soft == 0) then
+if fill_ms > 0 and (not is_found or soft == 0 and is_valid) then
     -- `base` is the first grant since the key was last changed: every token from then on
     -- is good until the next change, which deletes the record.
     local fill = redis.call('HMGET', KEYS[2], 'base', 'until', 'last', 'failed', 'offers')
@@ -84,4 +88,4 @@ if fill_ms > 0 and (not is_found or soft == 0) then
     end
 end
 return {now, is_found and 1 or 0, entry[1] or '', entry[2] or '', tonumber(entry[3] or 0), ttl,
-        soft, token, busy}
+        soft, token, busy, entry[5] or nil, entry[5] and (is_valid and 0 or 1) or nil}

@@ -130,6 +130,16 @@ static void draw_messages(struct load_client *client, struct rk_rules rules, uin
                 draw_field(client, &rules.rules[k], &messages[i]);
 }
 
+static void draw_entries(struct load_client *client, struct rk_request *request)
+{
+    request->entry_count = 2;
+    request->entries = rk_arena_calloc(&client->arena, 2, sizeof(*request->entries));
+    for (uint32_t i = 0; i < request->entry_count; i++)
+        for (uint32_t k = 0; k < rk_rules_entry.count; k++)
+            if (is_given(client, &rk_rules_entry.rules[k]))
+                draw_field(client, &rk_rules_entry.rules[k], &request->entries[i]);
+}
+
 static void draw_fields(struct load_client *client, struct rk_request *request)
 {
     const struct rk_op_info *info = rk_op_info(request->op);
@@ -139,7 +149,9 @@ static void draw_fields(struct load_client *client, struct rk_request *request)
         const struct rk_field_rule *rule = &info->rules[i];
         uint8_t kind = rk_field_info(rule->field)->kind;
         bool is_form = (rule->flags & RK_RULE_ONE_OF) != 0; /* the single one comes first */
-        if (is_form ? form_count++ != form : !is_given(client, rule)) continue;
+        bool is_value = request->op == RK_OP_CACHE_PUT && rule->field == RK_FIELD_VALUE;
+        if (request->entry_count != 0 && rule->excludes == RK_PARTNER(ENTRIES)) continue;
+        if (is_form ? form_count++ != form : !is_value && !is_given(client, rule)) continue;
         if (is_form) request->is_bulk = form == 1 && request->op != RK_OP_SCHEDULE_SET;
         if (rk_field_owner(rule->field) == RK_OWNER_MESSAGE) {
             if (is_form) draw_messages(client, rk_rules_message, 1);
@@ -149,6 +161,8 @@ static void draw_fields(struct load_client *client, struct rk_request *request)
         }
         if (kind == RK_KIND_MESSAGES) {
             draw_messages(client, rk_item_rules(rule), 2);
+        } else if (kind == RK_KIND_ENTRIES) {
+            draw_entries(client, request);
         } else if (kind == RK_KIND_RESOURCES) {
             request->single_resource.resource = draw_text(client, RK_FIELD_RESOURCE);
             request->resources = &request->single_resource;
