@@ -11,6 +11,7 @@ extern "C" {
 
 struct rukun_limit_opts;
 struct rukun_follow_up;
+struct rukun_jobset_info;
 
 /* A job that a worker is running. It is valid until its handler returns. Later versions may
  * append members. */
@@ -35,6 +36,21 @@ typedef struct rukun_work {
  * A C++ exception, pthread_exit or a cancellation nacks the job, and ends the run. */
 typedef rukun_status (*rukun_handler)(rukun_work *work, void *context, rukun_error *err);
 
+/* Code around a handler, in the handler's thread. Either function can be NULL.
+ *
+ * If `before` fails, or settles the job, the middleware inside it and the handler do not
+ * run, and neither does its own `after`. It can set *state for its `after`.
+ *
+ * `after` gets the status and error of what ran inside. Its own failure replaces them.
+ * RUKUN_OK passes them on, unless the job is settled, so only a handler that has succeeded
+ * causes an ack. It does not run if the handler's stack is unwound. */
+typedef struct rukun_middleware {
+    rukun_status (*before)(rukun_work *work, void *context, void **state, rukun_error *err);
+    rukun_status (*after)(rukun_work *work, void *context, void *state, rukun_status status,
+                          rukun_error *err);
+    void *context;
+} rukun_middleware;
+
 typedef struct rukun_run_opts {
     uint32_t struct_size;
     const char *consumer;   /* NULL: the client's name */
@@ -50,7 +66,9 @@ typedef struct rukun_run_opts {
     /* NULL, or up to 64 topics followed by NULL. Pass NULL as the call's `topic` then.
      * The default visibility timeout is the shortest of theirs. */
     const char *const *topics;
-    int order; /* of `topics`: a rukun_topic_order */
+    int order;                          /* of `topics`: a rukun_topic_order */
+    const rukun_middleware *middleware; /* the first is outermost */
+    size_t middleware_count;            /* up to 64 */
 } rukun_run_opts;
 
 static inline void rukun_run_opts_init(rukun_run_opts *opts)
@@ -58,6 +76,8 @@ static inline void rukun_run_opts_init(rukun_run_opts *opts)
     static const rukun_member later[] = {
         {"topics", offsetof(rukun_run_opts, topics)},
         {"order", offsetof(rukun_run_opts, order)},
+        {"middleware", offsetof(rukun_run_opts, middleware)},
+        {"middleware_count", offsetof(rukun_run_opts, middleware_count)},
         {NULL, 0},
     };
     if (opts == NULL) return;
@@ -95,6 +115,17 @@ rukun_work_ack(rukun_work *work, const rukun_message *job_result,
  * The client's first such drop goes to on_error, without a job. */
 RUKUN_API rukun_status rukun_work_progress(rukun_work *work, const rukun_message *value,
                                            rukun_error *err);
+/* RUKUN_OK: the job set has ended, and `info` (may be NULL) has its state.
+ *
+ * RUKUN_ECANCELLED: the job is snoozed until the set ends, and the handler must return. The
+ * worker does not report that status. The job holds no thread meanwhile, and uses no
+ * attempt. Its handler then runs again from the start. RUKUN_EDEADLOCK: the set needs this
+ * job to end first. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_wait_for(rukun_work *work,
+                                                            const char *topic,
+                                                            const char *name,
+                                                            struct rukun_jobset_info *info,
+                                                            rukun_error *err);
 /* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O.
  * RUKUN_ECANCELLED: the time limit of a drain has expired. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,

@@ -30,6 +30,7 @@ static void state_take(struct rk_set_state *out, const struct rk_reply *reply)
                                  .checksum = set->checksum,
                                  .incarnation = set->incarnation,
                                  .digest = set->digest,
+                                 .created_at_ms = set->created_at,
                                  .is_keyed = set->keyed};
     (void)snprintf(out->info.state, sizeof(out->info.state), "%.*s", (int)set->state.size,
                    (const char *)set->state.data);

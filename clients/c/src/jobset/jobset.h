@@ -7,7 +7,7 @@
 /* The state of a set, copied from a response. */
 struct rk_set_state {
     rukun_jobset_info info;
-    uint64_t added, checksum, incarnation, digest;
+    uint64_t added, checksum, incarnation, digest, created_at_ms;
     bool is_keyed;
 };
 

@@ -5,7 +5,12 @@
 
 #include "call/call.h"
 
-/* queue.c. An error leaves *out as it is. */
+/* Checks the client and the argument `name`, and starts an empty request. */
+enum rk_status rk_queue_request(struct rk_request *request, enum rk_op op,
+                                rukun_client *client, const char *name, const char *text,
+                                rukun_error *err);
+
+/* publish.c and queue.c. An error leaves *out as it is. */
 enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_message *message,
                                const rukun_publish_opts *opts, bool is_detailed,

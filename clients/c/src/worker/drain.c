@@ -7,7 +7,7 @@
 
 enum { CLOSE_CHECK_MS = 200 };
 
-static _Thread_local const char *handler_job; /* its message ID; NULL outside a handler */
+static _Thread_local struct rk_work *handler_job; /* NULL outside a handler */
 
 void rk_workers_init(struct rk_workers *workers)
 {
@@ -15,23 +15,28 @@ void rk_workers_init(struct rk_workers *workers)
     atomic_init(&workers->drain_end_ms, UINT64_MAX);
     atomic_init(&workers->ready_check_ms, UINT64_MAX);
     rk_cond_init(&workers->changed);
+    atomic_init(&workers->waker_check_ms, UINT64_MAX);
     rk_list_init(&workers->pools);
+    rk_list_init(&workers->waiters);
+    rk_list_init(&workers->unowned_sets);
     rk_list_init(&workers->works);
 }
 
 void rk_workers_fini(struct rk_workers *workers)
 {
+    rk_waker_fini(workers);
+    rk_set_names_free(&workers->unowned_sets);
     pthread_cond_destroy(&workers->changed);
 }
 
-const char *rk_handler_mark(const char *message_id)
+struct rk_work *rk_handler_mark(struct rk_work *work)
 {
-    const char *before = handler_job;
-    handler_job = message_id;
+    struct rk_work *before = handler_job;
+    handler_job = work;
     return before;
 }
 
-const char *rk_handler_job(void)
+struct rk_work *rk_handler_work(void)
 {
     return handler_job;
 }

@@ -64,9 +64,9 @@ static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
         if (wait_ms == 0 && rk_gate_enter(runner, work)) {
             rukun_error failure;
             rukun_error_init(&failure);
-            const char *outer_job = rk_handler_mark(work->shown.message_id);
+            struct rk_work *outer_job = rk_handler_mark(work);
             rk_cancel_restore(runner->cancel_state);
-            status = (enum rk_status)handler(&work->shown, runner->context, &failure);
+            status = (enum rk_status)rk_middleware_call(runner, handler, work, &failure);
             runner->cancel_state = rk_cancel_disable();
             (void)rk_handler_mark(outer_job);
             /* A child that the handler has forked settles nothing. */
@@ -74,6 +74,7 @@ static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
             (void)rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
             (void)rukun_deadline_use(0);
             rk_work_finish(runner, work, status, &failure);
+            if (work->has_waited && work->is_acked) rk_nesting_release(work);
         }
         runner->work = NULL;
         rk_gate_leave(runner->client, work);
@@ -94,6 +95,13 @@ static enum rk_status options_take(struct rk_runner *runner, struct rate *rate,
     if (runner->opts.topics != NULL) runner->topic = runner->opts.topics[0];
     if (runner->topic == NULL)
         return rk_error_set(err, RK_ERANGE, "topics: the list is empty");
+    if ((runner->opts.middleware == NULL) != (runner->opts.middleware_count == 0))
+        return rk_error_set(err, RK_EINVAL,
+                            "set both middleware and middleware_count, or neither");
+    if (runner->opts.middleware_count > RK_MIDDLEWARE_MAX)
+        return rk_error_set(err, RK_ERANGE,
+                            "middleware_count: %zu is out of range (0 to %d)",
+                            runner->opts.middleware_count, RK_MIDDLEWARE_MAX);
     if ((runner->opts.limiter == NULL) != (runner->opts.limit == NULL))
         return rk_error_set(err, RK_EINVAL, "set both limiter and limit, or neither");
     if (runner->opts.limiter == NULL) return RK_OK;
@@ -112,7 +120,7 @@ struct caller {
     struct rk_runner *runner;
     rukun_retry retry;
     uint64_t deadline_ms;
-    const char *job; /* see rk_handler_mark */
+    struct rk_work *job; /* see rk_handler_mark */
 };
 
 static void run_end(void *context)
@@ -124,6 +132,7 @@ static void run_end(void *context)
     (void)rukun_retry_use(caller->retry);
     if (rk_client_check(client, NULL) != RK_OK) return;
     rk_pool_leave(caller->runner);
+    rukun_queue_wake_all(client);
     rk_client_release(client);
 }
 
@@ -131,7 +140,7 @@ static enum rk_status run_in_pool(struct rk_runner *runner, rukun_handler handle
                                   struct rate *rate, rukun_error *err)
 {
     struct caller caller = {runner, rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED),
-                            rukun_deadline_use(0), rk_handler_job()};
+                            rukun_deadline_use(0), rk_handler_work()};
     rukun_error own;
     rukun_error_init(&own);
     rk_client_retain(runner->client);

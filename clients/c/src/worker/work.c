@@ -18,6 +18,7 @@ struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, s
     struct rk_work *work = rk_calloc(1, sizeof(*work));
     if (work == NULL) return NULL;
     rk_list_init(&work->link);
+    rk_list_init(&work->sets);
     work->shown =
         (rukun_work){.client = client,
                      .id = rukun_delivery_id(deliveries, index),
@@ -52,6 +53,7 @@ void rk_work_free(struct rk_work *work)
     discard_pending_ack(work);
     rukun_keepalive_free(work->keepalive);
     rk_buf_fini(&work->late_progress);
+    rk_set_names_free(&work->sets);
     rk_work_batch_release(work->batch);
     rk_free(work);
 }
@@ -77,6 +79,7 @@ void rk_work_note(const struct rk_call *call, const struct rk_reply *reply)
     rk_list_each (at, &client->workers->works) {
         struct rk_work *work = RK_CONTAINER(at, struct rk_work, link);
         if (!work->is_started || strcmp(work->shown.id, call->subject) != 0) continue;
+        if (reply->status == RK_OK && call->op == RK_OP_QUEUE_ACK) work->is_acked = true;
         if (reply->status == RK_OK)
             work->is_settled = true;
         else
@@ -338,6 +341,7 @@ void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_stat
                     rukun_error *err)
 {
     struct rukun_client *client = runner->client;
+    if (work->is_waiting && status == RK_ECANCELLED) status = RK_OK;
     bool keeps_ack = work->pending_ack != NULL && (status == RK_OK || status == RK_EFULL);
     pthread_mutex_lock(&client->lock);
     /* The handler of a requeued job may have stopped early, whatever it returns. */

@@ -13,11 +13,14 @@
 
 #include <sys/types.h>
 
+enum { RK_MIDDLEWARE_MAX = 64 };
+
 struct rk_workers {
     pid_t pid;
     atomic_bool is_draining;
-    atomic_bool has_dropped_progress;
-    _Atomic uint64_t drain_end_ms; /* UINT64_MAX: there is no time limit */
+    atomic_bool has_dropped_progress, has_warned_of_retention, has_warned_of_deadlocks;
+    _Atomic uint64_t waker_check_ms; /* it changes only under the lock */
+    _Atomic uint64_t drain_end_ms;   /* UINT64_MAX: there is no time limit */
     /* No later than the first ready_until_ms. It changes only under the lock. */
     _Atomic uint64_t ready_check_ms;
     bool has_announced_drain; /* (io) */
@@ -26,9 +29,11 @@ struct rk_workers {
     uint32_t requeue_count; /* of the jobs that were running then, while in flight */
     pthread_cond_t changed;
     struct rk_list pools;
-    struct rk_list works;     /* those that are admitted, until they are settled */
-    atomic_uint work_count;   /* can be read without the lock */
-    atomic_uint acking_count; /* of those, how many wait for their plain ack */
+    struct rk_list waiters;      /* see waker.c */
+    struct rk_list unowned_sets; /* see nesting.c; oldest first */
+    struct rk_list works;        /* those that are admitted, until they are settled */
+    atomic_uint work_count;      /* can be read without the lock */
+    atomic_uint acking_count;    /* of those, how many wait for their plain ack */
     /* While a suspect is isolated, no pool consumes. */
     const struct rk_work *isolated;
     uint64_t isolation_end_ms;
@@ -58,13 +63,16 @@ struct rk_work {
     bool has_returned;    /* its handler */
     bool waits_for_space; /* to be acked, after that */
     bool is_overdue;      /* it was requeued at the time limit of a drain */
-    bool is_settled;
+    bool is_settled, is_acked;
     char settle_error[256]; /* of the last attempt to settle it, or "" */
     /* Only the handler uses these. */
     const struct rk_runner *runner;
     uint64_t suspect_started_ms; /* 0: it is no suspect, or has not started */
     struct rk_call *pending_ack; /* built but not sent; see rukun_work_ack */
     rukun_error rejection;       /* of the pending ack */
+    struct rk_list sets;         /* that the handler has submitted or waited for */
+    bool has_waited;             /* its ack then releases those sets */
+    bool is_waiting;             /* it is snoozed until a set ends */
     struct rk_buf late_progress;
     uint8_t late_encoding; /* RK_ENCODING_NONE: there is no such report */
 };
@@ -90,9 +98,9 @@ struct rk_runner {
 void rk_workers_init(struct rk_workers *workers);
 void rk_workers_fini(struct rk_workers *workers);
 /* Marks the job whose handler the calling thread runs, or none. Returns the former mark. */
-const char *rk_handler_mark(const char *message_id);
-/* The message ID of the job whose handler this thread is running, or NULL. */
-const char *rk_handler_job(void);
+struct rk_work *rk_handler_mark(struct rk_work *work);
+/* The job whose handler this thread is running, or NULL. */
+struct rk_work *rk_handler_work(void);
 /* (lock) */
 void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request);
 /* (io) Ends the call instead of sending it, if the drain applies to it. */
@@ -134,6 +142,23 @@ bool rk_work_postpone(const struct rk_runner *runner, struct rk_work *work,
 /* work may be NULL. */
 void rk_runner_report(const struct rk_runner *runner, const struct rk_work *work,
                       const rukun_error *err);
+
+/* middleware.c */
+rukun_status rk_middleware_call(const struct rk_runner *runner, rukun_handler handler,
+                                struct rk_work *work, rukun_error *err);
+
+/* nesting.c */
+void rk_nesting_note_submit(struct rukun_client *client, const char *topic,
+                            const char *name);
+/* Ends the protection of an acked job's sets. After an error, it expires by itself. */
+void rk_nesting_release(struct rk_work *work);
+void rk_set_names_free(struct rk_list *names);
+
+/* waker.c */
+/* (io) */
+void rk_waker_tick(struct rukun_client *client, uint64_t now);
+uint64_t rk_waker_next(struct rukun_client *client);
+void rk_waker_fini(struct rk_workers *workers);
 
 /* gate.c: which jobs may run beside each other. */
 enum rk_admission { RK_ADMIT, RK_ADMIT_ISOLATED, RK_RETURN, RK_RETURN_LATER };
