@@ -1,7 +1,8 @@
--- Calls the handler of queue:run within its rate limit and its timeout.
+-- Calls the handler of queue:run within its rate limit, its timeout and its middleware.
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local middleware = require "rukun.middleware"
 local notices = require "rukun.notices"
 local shared = require "rukun.jobs"
 local stopping = require "rukun.stopping"
@@ -194,18 +195,29 @@ function Admission:admit(job)
 end
 
 --- Returns a function of a job, with the results of failures.call, and an Admission if there is a
---- limit. options: timeout, limit.
+--- limit. options: timeout, limit, around.
 function handlers.new(handle, options, on_error)
     local timeout, limiter = options.timeout, options.limit
     if values.milliseconds(timeout, "timeout", 2) == 0 then error("timeout: must be above 0", 3) end
     if limiter ~= nil and (getmetatable(limiter) or {}).__name ~= "rukun.Limiter" then
         error("limit: expected client:limiter(...), got " .. type(limiter), 3)
     end
+    local chain = middleware.chain(options.around, handle)
+    local function call(work, job)
+        if timeout then return call_with_timeout(work, job, timeout) end
+        return failures.call(work, job)
+    end
+    local function call_chain(job)
+        local outcome
+        local ok, problem, reason = call(function() outcome = chain(job) end, job)
+        if not ok then return ok, problem, reason end
+        return versions.unpack(outcome, 1, 4)
+    end
     return function(job)
-        local outer = shared.mark_handler(job.message_id)
+        local outer = shared.mark_handler(job)
         return versions.finally(function() shared.mark_handler(outer) end, function()
-            if timeout then return call_with_timeout(handle, job, timeout) end
-            return failures.call(handle, job)
+            if chain then return call_chain(job) end
+            return call(handle, job)
         end)
     end, limiter and setmetatable({ limiter = limiter, on_error = on_error }, Admission)
 end

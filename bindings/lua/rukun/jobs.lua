@@ -297,15 +297,15 @@ end
 
 local jobs = { outages = outages, list = list, wait_for_end = wait_for_end }
 
-local handler_jobs = setmetatable({}, { __mode = "k" }) -- message IDs by coroutine
+local handler_jobs = setmetatable({}, { __mode = "k" }) -- by coroutine
 
---- The message ID of the job whose handler this coroutine is running, or nil.
+--- The job whose handler this coroutine is running, or nil.
 function jobs.handler_job() return handler_jobs[coroutine.running() or jobs] end
 
---- Sets that ID, and returns the previous one.
-function jobs.mark_handler(message_id)
+--- Sets that job, and returns the previous one.
+function jobs.mark_handler(job)
     local before = jobs.handler_job()
-    handler_jobs[coroutine.running() or jobs] = message_id
+    handler_jobs[coroutine.running() or jobs] = job
     return before
 end
 
@@ -341,12 +341,30 @@ local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "
 
 jobs.follow_up_known = follow_up_known
 
+local carriers = {}
+
+--- From now on, inject(headers) is called for each message that this Lua state publishes, and what
+--- it adds travels with the message, such as a trace context. A message's own headers take
+--- precedence.
+function jobs.carry(inject)
+    options_of.callable(inject, "carry")
+    carriers[#carriers + 1] = inject
+end
+
+--- The headers of a message, with those that `carry` adds.
+function jobs.carried(own)
+    if not carriers[1] or own ~= nil and type(own) ~= "table" then return own end
+    local headers = {}
+    for _, inject in ipairs(carriers) do inject(headers) end
+    return next(with(headers, own)) and headers or nil
+end
+
 --- The options of publish as the fields of a request.
 function jobs.message_fields(topic, options)
     return {
         topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
         delay_ms = milliseconds(options.delay, "delay", 3), priority = options.priority,
-        ttl_ms = milliseconds(options.ttl, "ttl", 3), headers = options.headers,
+        ttl_ms = milliseconds(options.ttl, "ttl", 3), headers = jobs.carried(options.headers),
         deliver_at = milliseconds(options.deliver_at, "deliver_at", 3),
         fence = options.fence, fence_name = options.fence_name, jobset = options.jobset,
         unique = options.unique and { key = options.unique, scope = options.unique_until },

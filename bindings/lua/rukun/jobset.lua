@@ -16,10 +16,19 @@ function JobSet:call(verb, fields)
     return self.client:call("jobset." .. verb, fields)
 end
 
+local trace_headers = values.set("traceparent", "tracestate", "baggage")
+
 local function next_step(message)
     if message == nil then return nil end
     values.check(message, shared.follow_up_known)
     local fields = shared.message_fields(message.topic, message)
+    -- The cluster compares a repeated step, and ignores only the headers of a trace.
+    for name in pairs(fields.headers ~= message.headers and fields.headers or {}) do
+        if not (trace_headers[name] or (message.headers or {})[name]) then
+            fields.headers[name] = nil
+        end
+    end
+    if fields.headers and not next(fields.headers) then fields.headers = nil end
     return values.put_payload(fields, message.data, message.raw)
 end
 

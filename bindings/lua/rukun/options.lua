@@ -83,7 +83,8 @@ local positive = options.set("ttl", "soft_ttl", "fence", "lease", "max_hold", "v
                              "session_ttl", "deadline", "every", "per", "keep")
 
 -- A setting such as "false" would count as true.
-local flags = options.set("shared", "reentrant", "stale_reads", "if_absent", "keepalive", "near")
+local flags = options.set("shared", "reentrant", "stale_reads", "if_absent", "keepalive", "near",
+                          "atomic")
 
 --- Rejects unknown options, and numbers that would turn a safeguard off.
 function options.check(given, known)

@@ -9,6 +9,7 @@
 
 local core = require "rukun.calls"
 local json = require "rukun.json"
+local nesting = require "rukun.nesting"
 local shared = require "rukun.jobs"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
@@ -239,7 +240,8 @@ return function(set, list, opening, each, options)
         sent = 0, request_max = REQUEST_JOBS, is_created = false,
     }, Submission)
     local job = shared.handler_job()
-    self.is_own = job ~= nil and set.name:find(job, 1, true) ~= nil
+    self.is_own = job ~= nil and set.name:find(job.message_id, 1, true) ~= nil
+    if job then nesting.add(job, set) end
     self:prepare(list, each, options)
     local result, message, code, details
     if self.is_own then
@@ -254,6 +256,7 @@ return function(set, list, opening, each, options)
             return nil, message, code, details
         end
     end
+    if not job then nesting.note_unowned(set) end
     result.created = self.is_created
     return result
 end
