@@ -9,6 +9,9 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
+// chunkBytes limits the data in one request of PublishAll.
+const chunkBytes = 512 << 10
+
 // UniqueScope says how long the key in PublishOptions.Unique stays reserved.
 type UniqueScope string
 
@@ -140,6 +143,56 @@ func (q *Queue) PublishMessages(ctx context.Context, messages []Message) ([]stri
 	if err := checkBatch(len(messages)); err != nil {
 		return nil, err
 	}
+	request, err := q.batchRequest(ctx, messages)
+	if err != nil {
+		return nil, err
+	}
+	response, err := fetch[api.QueuePublishResponse](ctx, q.client, request)
+	return response.IDs, err
+}
+
+// PublishAll is PublishMessages for any number of messages. It sends several requests, so it is not
+// atomic. With an error, it returns the IDs of the first messages, which are stored. Give each
+// message a PublishOptions.ID to repeat the call safely.
+func (q *Queue) PublishAll(ctx context.Context, messages []Message) (ids []string, _ error) {
+	if len(messages) == 0 {
+		return nil, nil
+	}
+	all, err := q.batchRequest(ctx, messages)
+	if err != nil {
+		return nil, err
+	}
+	for left := all.Messages; len(left) > 0; {
+		request := *all
+		request.Messages = left[:chunkCount(left)]
+		response, err := fetch[api.QueuePublishResponse](ctx, q.client, &request)
+		if err != nil && len(ids) > 0 {
+			err = withUnknownOutcome(err)
+		}
+		if err != nil {
+			return ids, err
+		}
+		ids, left = append(ids, response.IDs...), left[len(request.Messages):]
+	}
+	return ids, nil
+}
+
+// chunkCount returns how many of the messages share the next request of PublishAll.
+func chunkCount(messages []api.Message) int {
+	size := 0
+	for i, message := range messages {
+		size += len(message.Data.(Value).RawMsgpack())
+		for name, value := range message.Headers {
+			size += len(name) + len(value)
+		}
+		if i == batchMax || i > 0 && size > chunkBytes {
+			return i
+		}
+	}
+	return len(messages)
+}
+
+func (q *Queue) batchRequest(ctx context.Context, messages []Message) (*api.QueuePublishRequest, error) {
 	first := messages[0].Options
 	request := api.QueuePublishRequest{Topic: q.topic, Fence: first.Fence, FenceName: first.FenceName, Jobset: first.JobSet}
 	for i, message := range messages {
@@ -158,14 +211,12 @@ func (q *Queue) PublishMessages(ctx context.Context, messages []Message) ([]stri
 		}
 		request.Messages = append(request.Messages, m)
 	}
-	var response api.QueuePublishResponse
-	err := q.client.Call(ctx, &request, &response)
-	return response.IDs, err
+	return &request, nil
 }
 
 func checkBatch(count int) error {
 	if count < 1 || count > batchMax {
-		return newError(ErrOutOfBounds, "messages: got %d; pass 1 to %d", count, batchMax)
+		return newError(ErrOutOfBounds, "messages: got %d; pass 1 to %d, or use PublishAll", count, batchMax)
 	}
 	return nil
 }

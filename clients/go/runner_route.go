@@ -29,7 +29,7 @@ type route struct {
 }
 
 func newRoute(handler Handler, own HandlerOptions, defaults WorkerOptions) *route {
-	r := &route{handler: handler, timeout: own.Timeout, limiter: own.Limiter}
+	r := &route{handler: withMiddleware(handler, defaults.Middleware), timeout: own.Timeout, limiter: own.Limiter}
 	if r.timeout == 0 {
 		r.timeout = defaults.Timeout
 	}
@@ -182,9 +182,11 @@ func (r *runner) takeToken(job *Job, route *route) Decision {
 	return decision
 }
 
+// errHandlerExited is the result after runtime.Goexit, and after panic(nil) before Go 1.21.
+var errHandlerExited = errors.New("the handler exited without returning")
+
 func callHandler(handler Handler, job *Job, result chan<- error) {
-	// This stays the result after runtime.Goexit, and after panic(nil) before Go 1.21.
-	err := errors.New("the handler exited without returning")
+	err := errHandlerExited
 	defer func() {
 		if value := recover(); value != nil {
 			err = panicError(value)

@@ -75,6 +75,8 @@ type WorkerOptions struct {
 	// MaxHungHandlers stops the worker with ErrHungHandlers when this many handlers are still running
 	// 30 seconds after their timeout or the cancellation of their job. Default: no limit.
 	MaxHungHandlers int
+	// Middleware runs around each handler. The first is outermost.
+	Middleware []Middleware
 
 	writeOffAfter time.Duration
 }
@@ -89,6 +91,11 @@ func workerOptions(options []WorkerOptions) (WorkerOptions, error) {
 	}
 	if o.MaxHungHandlers < 0 {
 		err = newError(ErrOutOfBounds, "MaxHungHandlers: got %d; pass at least 1", o.MaxHungHandlers)
+	}
+	for i, middleware := range o.Middleware {
+		if middleware == nil {
+			err = newError(ErrInvalid, "Middleware[%d] is nil; pass a function", i)
+		}
 	}
 	if o.writeOffAfter == 0 {
 		o.writeOffAfter = writeOffAfter
