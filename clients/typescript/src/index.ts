@@ -35,7 +35,10 @@ export { JobSet } from "./queue/job-set";
 export type {
   JobSetCancelOptions, JobSetOptions, JobSetResult, ResultsOptions, SubmitOptions,
 } from "./queue/job-set";
-export type { FollowUp, NextStep, PublishManyOptions, PublishOptions } from "./queue/publish";
+export type { Middleware } from "./queue/middleware";
+export type {
+  BatchMessage, FollowUp, NextStep, PublishManyOptions, PublishMessagesOptions, PublishOptions,
+} from "./queue/publish";
 export { Queue } from "./queue/queue";
 export type {
   HeaderCondition, Published, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,

@@ -44,6 +44,11 @@ export interface ConnectOptions {
   onStateChange?: ((change: StateChange) => unknown) | undefined;
   /** Receives each finished call, in the async context of its caller. */
   onCall?: ((call: CallReport) => unknown) | undefined;
+  /**
+   * Adds headers, such as a trace context, to each message that the client publishes. It runs in
+   * the async context of the caller. A message's own headers take precedence.
+   */
+  injectHeaders?: ((headers: Record<string, string>) => void) | undefined;
   /** Cancels connecting. It has no effect afterwards. */
   signal?: AbortSignal | undefined;
 }
@@ -73,6 +78,7 @@ export interface Settings {
   hasStaleReads: boolean;
   onStateChange: Hook<StateChange> | undefined;
   onCall: Hook<CallReport> | undefined;
+  injectHeaders: ConnectOptions["injectHeaders"];
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -80,6 +86,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const OPTIONS = new Set([
   "endpoints", "token", "tokenFile", "tokenProvider", "ca", "cert", "key", "deadlineMs",
   "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal", "cluster", "staleReads",
+  "injectHeaders",
 ]);
 const NAME_BYTES_MAX = 127;
 
@@ -171,5 +178,6 @@ export function readSettings(options: ConnectOptions, environment: Environment):
     hasStaleReads: staleReads,
     onStateChange: callback("onStateChange", options.onStateChange),
     onCall: callback("onCall", options.onCall),
+    injectHeaders: callback("injectHeaders", options.injectHeaders),
   };
 }

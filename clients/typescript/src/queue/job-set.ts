@@ -8,7 +8,7 @@ import type * as api from "../generated/api";
 import { pages } from "../listing";
 import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
 import { MemberKeys } from "./member-keys";
-import { DeliveryOptions, NextStep, nextStepFields } from "./publish";
+import { DeliveryOptions, NextStep, nextStepFields, withInjected } from "./publish";
 import { Submission } from "./submission";
 
 export interface JobSetOptions extends CallOptions {
@@ -96,7 +96,7 @@ export class JobSet<T = unknown, R = unknown> {
     if (key && keyByData) throw invalid("keyByData", "pass either key or keyByData, not both");
     const keys = key || keyByData ? new MemberKeys(key) : undefined;
     return await new Submission(this.core, this.opening(options), verify, keys, options)
-      .run(jobs, { group, priority, tenant, headers, delayMs });
+      .run(jobs, withInjected(this.core, { group, priority, tenant, headers, delayMs }));
   }
 
   /**
@@ -189,9 +189,9 @@ export class JobSet<T = unknown, R = unknown> {
   private opening(options: JobSetOptions): api.JobsetOpenRequest {
     return {
       ...this.key,
-      on_complete: nextStepFields(options.onComplete, "onComplete"),
-      on_success: nextStepFields(options.onSuccess, "onSuccess"),
-      on_abort: nextStepFields(options.onAbort, "onAbort"),
+      on_complete: nextStepFields(this.core, options.onComplete, "onComplete"),
+      on_success: nextStepFields(this.core, options.onSuccess, "onSuccess"),
+      on_abort: nextStepFields(this.core, options.onAbort, "onAbort"),
       ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
       keep_ms: optionalMs("keepMs", options.keepMs),
     };

@@ -1,9 +1,11 @@
 // The options of outgoing messages, and their request fields.
 
 import { checkDefined, checkOptions, invalid, outOfBounds } from "../core/arguments";
-import { CallOptions } from "../core/core";
+import { CallOptions, Core } from "../core/core";
+import { withUnknownOutcome } from "../errors";
 import { lifetimeMs, list, optionalMs, optionNames } from "../fields";
 import type * as api from "../generated/api";
+import type { Encoded } from "../msgpack/encode";
 import { encodeValue } from "../values";
 
 /** The options that all outgoing messages have, including those of schedules. */
@@ -50,7 +52,22 @@ export interface MemberOptions extends DeliveryOptions {
 
 export interface PublishOptions extends MemberOptions, UniqueOptions, FenceOptions, CallOptions {}
 
-export interface PublishManyOptions extends MemberOptions, FenceOptions, CallOptions {
+export interface PublishMessagesOptions extends Pick<MemberOptions, "jobSet">, FenceOptions,
+  CallOptions {
+  /**
+   * With false, the call takes any number of messages, and sends them in several requests. After
+   * an error, some may be stored, so give them IDs and repeat the call. Default: true.
+   */
+  atomic?: boolean | undefined;
+}
+
+/** A message of `publishMessages`. Its `topic` can only be the queue's. */
+export interface BatchMessage<T = unknown> extends DeliveryOptions, UniqueOptions {
+  topic?: string | undefined;
+  data: T;
+}
+
+export interface PublishManyOptions extends DeliveryOptions, PublishMessagesOptions {
   /** One deduplication ID per message, instead of `id` for the whole batch. */
   ids?: readonly string[] | undefined;
 }
@@ -70,7 +87,13 @@ const DELIVERY_OPTIONS = [...MESSAGE_OPTIONS, "id", "delayMs", "deliverAt"] as c
 const PUBLISH_OPTIONS = optionNames<PublishOptions>(
   ...DELIVERY_OPTIONS, "unique", "uniqueUntil", "fence", "fenceName", "jobSet");
 const PUBLISH_MANY_OPTIONS = optionNames<PublishManyOptions>(
-  ...DELIVERY_OPTIONS, "ids", "fence", "fenceName", "jobSet");
+  ...DELIVERY_OPTIONS, "ids", "fence", "fenceName", "jobSet", "atomic");
+const PUBLISH_MESSAGES_OPTIONS =
+  optionNames<PublishMessagesOptions>("fence", "fenceName", "jobSet", "atomic");
+/** The cluster ignores these when it compares next steps. Other injected headers would differ. */
+const TRACE_HEADERS = new Set(["traceparent", "tracestate", "baggage"]);
+const CHUNK_MESSAGES = 1000;
+const CHUNK_BYTES = 512 << 10;
 const NEXT_STEP_FIELDS = new Set<keyof NextStep>(
   [...DELIVERY_OPTIONS, "unique", "uniqueUntil", "topic", "data"]);
 const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>([...NEXT_STEP_FIELDS, "jobSet"]);
@@ -80,6 +103,18 @@ export function fenceOf(options: FenceOptions): number | undefined {
   checkDefined(options, "fence");
   if (options.fence === 0) throw outOfBounds("fence", "must be at least 1; pass lock.fence");
   return options.fence;
+}
+
+/** @internal The options with the headers that the client's `injectHeaders` adds. */
+export function withInjected<O extends MessageOptions>(core: Core, options: O,
+  names?: ReadonlySet<string>): O {
+  const { injectHeaders } = core;
+  if (injectHeaders === undefined) return options;
+  const all: Record<string, string> = {};
+  injectHeaders(all);
+  const injected = Object.entries(all).filter(([name]) => names?.has(name) ?? true);
+  if (injected.length === 0) return options;
+  return { ...options, headers: { ...Object.fromEntries(injected), ...options.headers } };
 }
 
 /** @internal */
@@ -101,10 +136,10 @@ export function messageFields(data: unknown, name: string,
 }
 
 /** @internal */
-export function publishRequest(topic: string, data: unknown,
+export function publishRequest(core: Core, topic: string, data: unknown,
   options: PublishOptions): api.QueuePublishRequest {
   checkOptions(options, PUBLISH_OPTIONS);
-  const request = messageFields(data, "data", options) as api.QueuePublishRequest;
+  const request = messageFields(data, "data", withInjected(core, options)) as api.QueuePublishRequest;
   request.topic = topic;
   request.fence = fenceOf(options);
   request.fence_name = options.fenceName;
@@ -118,8 +153,8 @@ function batchMemberId(id: string | undefined, index: number): string | undefine
 }
 
 /** @internal */
-export function publishManyRequest(topic: string, data: Iterable<unknown>,
-  options: PublishManyOptions): api.QueuePublishRequest {
+export function publishMany(core: Core, topic: string, data: Iterable<unknown>,
+  options: PublishManyOptions): Promise<string[]> {
   checkOptions(options, PUBLISH_MANY_OPTIONS);
   const items = list("data", data);
   const ids = options.ids === undefined ? undefined : list("ids", options.ids);
@@ -127,17 +162,64 @@ export function publishManyRequest(topic: string, data: Iterable<unknown>,
   if (ids && ids.length !== items.length) {
     throw invalid("ids", `got ${ids.length} for ${items.length} messages; pass one per message`);
   }
+  const each = withInjected(core, options);
   const messages = items.map((item, i) => {
-    const fields = messageFields(item, `data[${i}]`, options);
+    const fields = messageFields(item, `data[${i}]`, each);
     fields.publish_id = ids ? ids[i] : batchMemberId(options.id, i);
     return fields;
   });
-  const { fenceName, jobSet } = options;
-  return { topic, messages, fence: fenceOf(options), fence_name: fenceName, jobset: jobSet };
+  return sendBatch(core, topic, messages, options);
 }
 
 /** @internal */
-export function followUpFields(
+export function publishMessages(core: Core, topic: string, given: Iterable<BatchMessage>,
+  options: PublishMessagesOptions): Promise<string[]> {
+  checkOptions(options, PUBLISH_MESSAGES_OPTIONS);
+  return sendBatch(core, topic, list("messages", given).map((item, i) => {
+    checkOptions(item, NEXT_STEP_FIELDS);
+    if ((item.topic ?? topic) !== topic) {
+      throw invalid(`messages[${i}].topic`, "is not the queue's; publish the message separately");
+    }
+    return messageFields(item.data, `messages[${i}].data`, withInjected(core, item));
+  }), options);
+}
+
+function* chunksOf(messages: api.Message[]): Generator<api.Message[]> {
+  let [first, size] = [0, 0];
+  for (const [at, { data, headers }] of messages.entries()) {
+    const own = (data as Encoded).bytes.length + JSON.stringify(headers ?? {}).length;
+    if (at - first === CHUNK_MESSAGES || (at > first && size + own > CHUNK_BYTES)) {
+      yield messages.slice(first, at);
+      [first, size] = [at, 0];
+    }
+    size += own;
+  }
+  if (first < messages.length) yield messages.slice(first);
+}
+
+async function sendBatch(core: Core, topic: string, all: api.Message[],
+  options: PublishMessagesOptions): Promise<string[]> {
+  const { fenceName, jobSet, atomic = true } = options;
+  if (typeof atomic !== "boolean") throw invalid("atomic", "expected a boolean");
+  if (atomic && all.length > CHUNK_MESSAGES) {
+    throw outOfBounds("messages", `got ${all.length}, and an atomic batch has at most ` +
+      `${CHUNK_MESSAGES}; pass atomic: false`);
+  }
+  const shared = { topic, fence: fenceOf(options), fence_name: fenceName, jobset: jobSet };
+  const ids: string[] = [];
+  try {
+    for (const messages of atomic ? [all] : chunksOf(all)) {
+      const response = await core.request("queue.publish", { ...shared, messages }, options);
+      ids.push(...response.ids as string[]);
+    }
+  } catch (error) {
+    throw ids.length > 0 ? withUnknownOutcome(error) : error;
+  }
+  return ids;
+}
+
+/** @internal */
+export function followUpFields(core: Core,
   followUps: FollowUp | Iterable<FollowUp> | undefined): api.FollowUp[] | undefined {
   const given = followUps ?? [];
   const items = Symbol.iterator in Object(given) ?
@@ -145,13 +227,16 @@ export function followUpFields(
   return items.length === 0 ? undefined : items.map((item, i) => {
     checkOptions(item, FOLLOW_UP_FIELDS);
     const { topic, jobSet, data } = item;
-    return { topic, jobset: jobSet, ...messageFields(data, `publish[${i}].data`, item) };
+    const fields = messageFields(data, `publish[${i}].data`, withInjected(core, item));
+    return { topic, jobset: jobSet, ...fields };
   });
 }
 
 /** @internal */
-export function nextStepFields(step: NextStep | undefined, name: string): api.NextStep | undefined {
+export function nextStepFields(core: Core, step: NextStep | undefined,
+  name: string): api.NextStep | undefined {
   if (step === undefined) return undefined;
   checkOptions(step, NEXT_STEP_FIELDS);
-  return { topic: step.topic, ...messageFields(step.data, `${name}.data`, step) };
+  const fields = messageFields(step.data, `${name}.data`, withInjected(core, step, TRACE_HEADERS));
+  return { topic: step.topic, ...fields };
 }

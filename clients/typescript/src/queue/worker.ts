@@ -9,6 +9,7 @@ import {
   Consumer, CONSUMER_OPTIONS, ConsumerOptions, RUN_OPTIONS, RunOptions, RunResult,
 } from "./consumer";
 import { Job } from "./job";
+import { Middleware, withMiddleware } from "./middleware";
 import { Queue } from "./queue";
 import { Route, RouteOptions } from "./route";
 
@@ -42,10 +43,18 @@ interface Registration {
 /** Serves up to 64 topics with one long poll and a handler for each topic. */
 export class Worker {
   private readonly handlers = new Map<string, Registration>();
+  private readonly middleware: Middleware[] = [];
 
   /** @internal */
   constructor(private readonly core: Core, private readonly options: WorkerOptions) {
     checkOptions(options, CONSUMER_OPTIONS);
+  }
+
+  /** Adds middleware for all handlers. The first is outermost. Call it before `run`. */
+  use(middleware: Middleware): this {
+    requireFunction("middleware", middleware);
+    this.middleware.push(middleware);
+    return this;
   }
 
   /** Registers the handler of a topic, whose messages have the type `T`. Call it before `run`. */
@@ -71,7 +80,7 @@ export class Worker {
     const consumer = new Consumer(this.core, this.handlers.keys(),
       { ...this.options, order: this.options.order ?? "round_robin" });
     const routes = new Map(handlers.map(([topic, { handler, options: own }]) =>
-      [topic, new Route(handler, own, options)]));
+      [topic, new Route(withMiddleware(handler, this.middleware), own, options)]));
     return await consumer.serve((topic) => routes.get(topic) as Route<unknown>, options,
       async (call) => {
         for (const [topic, { options: own }] of handlers) await this.declare(topic, own, call);
