@@ -3,6 +3,8 @@
 #ifndef RUKUN_BINDINGS_HOOKS_H
 #define RUKUN_BINDINGS_HOOKS_H
 
+#include <stdbool.h>
+
 #include "losses.h"
 
 enum { TOKEN_COUNTERS = 251, ENDED_CALLS_MAX = 4 };
@@ -33,9 +35,17 @@ static void token_note(void *context, rukun_client *client)
     loss_note(context, NULL);
 }
 
+/* Every Python client has the hook, because tracing can begin after a client has opened. */
+#ifdef SWIGPYTHON
+static atomic_bool are_calls_noted = false;
+#else
+static atomic_bool are_calls_noted = true;
+#endif
+
 static void call_note(void *context, const rukun_call_info *call)
 {
     (void)context;
+    if (!are_calls_noted) return;
     if (ended_calls.count == ENDED_CALLS_MAX) ended_calls.count--;
     ended_calls.items[ended_calls.count++] = *call;
 }

@@ -88,6 +88,7 @@ struct rukun_completions {};
 %include "python/hooks.i"
 %include "python/async.i"
 %include "python/follow_ups.i"
+%include "python/deliveries.i"
 %include "python/values.i"
 #else
 %include "lua/stopping.i"

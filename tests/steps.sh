@@ -176,6 +176,7 @@ step_sdk() {
     run_on embedded tests/sdk/bindings -m gate
     workers=3 run_on embedded tests/sdk/native -m gate
     workers=2 run_on embedded tests/sdk/adapters -m gate
+    workers=2 run_on embedded tests/sdk/applications -m gate
 }
 
 step_compat_latest() {
@@ -357,6 +358,8 @@ step_matrix_adapters() {
     run_on embedded tests/sdk/adapters -m faults
     run_on redis tests/sdk/adapters
     run_on embedded+tls tests/sdk/adapters -m gate
+    run_on redis tests/sdk/applications
+    run_on embedded+tls tests/sdk/applications
 }
 
 step_matrix_frameworks() {

@@ -45,4 +45,9 @@ static PyObject *call_reporter_use(PyObject *reporter)
     if (interpreter_value_set(CALL_REPORTER, reporter) != 0) return NULL;
     Py_RETURN_NONE;
 }
+
+static void call_reports_enable(void)
+{
+    are_calls_noted = true;
+}
 %}

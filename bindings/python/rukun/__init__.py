@@ -25,7 +25,7 @@ from .client import Client, deadline
 from .election import Election, Leader, Leadership
 from .errors import (
     Busy, Cancelled, CannotConnect, Closed, Corrupt, Deadlock, Dropped, Error, Exists,
-    Forbidden, Forked, Full, Gone, HungHandlers, InputOutputError, Invalid, JobTimeout,
+    Forbidden, Forked, Full, Gone, HungHandlers, InputOutputError, Invalid, JobFailed, JobTimeout,
     LimitReached, LockHeld, LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound,
     NotLeader, NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
     RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
@@ -44,6 +44,7 @@ from .queues import Queues
 from .records import JobSetInfo, JobSetResult, JobStatus, Published
 from .schedule import Schedule
 from .serializers import Serializer, TypedSerializer
+from .tasks import AsyncTicket, Task, Ticket
 
 __version__: str = _rukun.version()
 __all__ = [
@@ -59,5 +60,5 @@ __all__ = [
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
     "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
     "HungHandlers",
-    "JobSetResult", "Extension",
+    "JobSetResult", "Extension", "AsyncTicket", "JobFailed", "Task", "Ticket",
 ]

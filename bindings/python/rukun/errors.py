@@ -110,6 +110,10 @@ class Gone(Error):
     code = "gone"
 
 
+class JobFailed(Gone):
+    """The job has no result, because it is a dead letter or was removed."""
+
+
 class SessionExpired(Error):
     """The client's session expired, and with it every lock it held."""
 

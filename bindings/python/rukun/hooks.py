@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Literal, NamedTuple
 
-from . import _rukun
+from . import _rukun, tracing
 from .watching import Watcher
 
 log = logging.getLogger("rukun")
@@ -56,15 +56,16 @@ class Hooks:
         """Opens the client in this process."""
         options = options | {"on_token_needed": self._token is not None,
                              "on_state": self._on_state is not None,
-                             "on_call": self.on_call is not None}
+                             "on_call": True}  # see enable_reports
         if self._token is not None:
             options["token"] = self._new_token()
+        if self.on_call is not None:
+            enable_reports()
         handle = self._handle = _rukun.client_open(options)
         address = _rukun.client_address(handle)
         self._reported = Connection("connecting")
         if self.on_call is not None:
-            global needs_contexts
-            _with_on_call[address], needs_contexts = self, True
+            _with_on_call[address] = self
         if self._token is not None:
             self._token_requests = 0  # so that a request since the start is not missed
             _token_watcher.add(weakref.ref(self), Hooks.renew_token)
@@ -116,10 +117,17 @@ def _run(subjects: dict[weakref.ref[Hooks], Callable[[Hooks, Connection], None]]
 _state_watcher, _token_watcher = Watcher("rukun-connection", _run), Watcher("rukun-token", _run)
 _is_in_on_call = contextvars.ContextVar("rukun.is_in_on_call", default=False)
 _with_on_call: weakref.WeakValueDictionary[int, Hooks] = weakref.WeakValueDictionary()
-#: False until a client has `on_call`. Programs without it skip the bookkeeping below.
+#: False until `enable_reports`. Programs without it skip the bookkeeping below.
 needs_contexts = False
 #: By pending call: the context variables, such as a trace, that `on_call` sees when it ends.
 contexts: dict[int, contextvars.Context] = {}
+
+
+def enable_reports() -> None:
+    """Until a client has `on_call` or a tracer is installed, the private module reports no call."""
+    global needs_contexts
+    needs_contexts = True
+    _rukun.call_reports_enable()
 
 
 def keep_context(pending: int) -> None:
@@ -130,14 +138,17 @@ def keep_context(pending: int) -> None:
 def _report_call(address: int, pending: int, operation: str, microseconds: int, code: str | None,
                  is_unknown: int) -> None:
     hooks, context = _with_on_call.get(address), contexts.pop(pending, None)
-    if hooks is None or hooks.on_call is None:
+    receivers = [each for each in (hooks and hooks.on_call,
+                                   tracing.tracer and tracing.tracer.report) if callable(each)]
+    if not receivers:
         return
     call = CallInfo(operation, microseconds / 1e6, code,
                     "done" if code is None else "unknown" if is_unknown else "not_done")
     context = contextvars.copy_context() if context is None else context
     try:
         if context.run(_is_in_on_call.set, True).old_value is not True:
-            context.run(hooks.on_call, call)
+            for receive in receivers:
+                context.run(receive, call)
     except Exception:
         log.exception("rukun: on_call failed")
 

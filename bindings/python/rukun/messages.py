@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import contextvars
 import datetime
+import json
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from . import _rukun, values
+from . import _rukun, tracing, values
 from .serializers import Codec
 from .values import Duration
 
@@ -19,14 +21,7 @@ created_by_handler: contextvars.ContextVar[list[bool] | None] = contextvars.Cont
 
 def carry(inject: Callable[[dict[str, str]], Any]) -> None:
     """From now on inject(headers) is called for each publish of this process, and what it adds
-    travels with the message. With OpenTelemetry a trace goes on where the message is handled:
-
-        rukun.carry(opentelemetry.propagate.inject)
-
-        for job in queue.consume():
-            with job, tracer.start_as_current_span(
-                    "handle", context=opentelemetry.propagate.extract(job.headers)):
-                handle(job.data)"""
+    travels with the message. For OpenTelemetry, use `rukun.otel.instrument` instead."""
     _carriers.append(inject)
 
 
@@ -61,9 +56,26 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
         ttl_ms=values.optional(ttl, "ttl"))
 
 
+def request_fields(options: dict[str, Any]) -> dict[str, Any]:
+    """Converts the result of `publish_options` to the fields of a message in a request."""
+    fields = dict(options)
+    if "unique" in fields:
+        fields["unique"] = {"key": fields["unique"], "scope": fields.pop("unique_scope")}
+    if "deliver_at_ms" in fields:
+        fields["deliver_at"] = fields.pop("deliver_at_ms")
+    return fields
+
+
+def payload_of(encoded: bytes, encoding: int) -> dict[str, Any]:
+    """A copy, because an iterator may change and yield the same object again."""
+    if encoding == _rukun.RAW:
+        return {"data_base64": base64.b64encode(encoded).decode()}
+    return {"data": json.loads(encoded)}
+
+
 class Message:
-    """A follow-up message for `Job.ack`, or the next step of a job set. It has the options of
-    `Queue.publish` except the fence:
+    """A follow-up message for `Job.ack`, the next step of a job set, or an item of `publish_many`.
+    It has the options of `Queue.publish` except the fence:
 
         job.ack(publish=[rukun.Message("mail", {"order": 42}, delay=60)])"""
 
@@ -74,8 +86,9 @@ class Message:
                  tenant: str | None = None, jobset: str | None = None):
         self.topic = topic
         self.data = data
-        self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
-                                        unique_until, deliver_at, tenant=tenant, jobset=jobset)
+        with tracing.create(topic):
+            self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
+                                            unique_until, deliver_at, tenant=tenant, jobset=jobset)
         self._own_headers = frozenset(headers or ())
         if (created := created_by_handler.get()) is not None and not created:
             created.append(True)

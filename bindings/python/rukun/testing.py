@@ -12,6 +12,7 @@ the tests, even if their process is killed. `Node` also works without pytest."""
 
 from __future__ import annotations
 
+import functools
 import importlib.util
 import os
 import pathlib
@@ -21,11 +22,13 @@ import subprocess
 import tempfile
 import time
 import types
-from collections.abc import Generator
+from collections.abc import Generator, Iterable
 from typing import Any
 
-from . import errors, notices
+from . import errors, notices, values
 from .client import Client
+from .worker import Worker
+from .worker.draining import DrainingRunner
 
 _START_SECONDS = 10.0
 # Its input closes when the tests' process exits, however that happens.
@@ -138,16 +141,32 @@ class Node:
         self.close()
 
 
+def drain(app: Worker, *, topics: Iterable[str] | None = None,
+          timeout: values.Duration = 60) -> None:
+    """Runs the worker, with its lifespan and middleware, until none of its jobs is left. Delayed
+    jobs, retries and snoozes run at once, in the order in which they are due, and a handler's
+    `limit` does not apply. Dead letters and paused jobs stay.
+
+    Raises RuntimeError after 1,000 deliveries of one job, and TimeoutError after `timeout` seconds.
+
+    topics: runs only these. Default: all that have a handler."""
+    if not isinstance(app, Worker):
+        raise TypeError(f"app: expected a rukun.worker.Worker, got {type(app).__name__}")
+    seconds = values.positive(timeout, "timeout") / 1000
+    app._run(functools.partial(DrainingRunner, seconds), topics, {}, None)
+
+
 if importlib.util.find_spec("pytest") is not None:
     import pytest
 
     @pytest.fixture(scope="session")
     def rukun_node() -> Generator[Node, None, None]:
-        """One node for all tests. The TLS variables and RUKUN_CLUSTER are unset while it runs,
-        because they would keep the program under test from connecting to the node."""
+        """One node for all tests. While it runs, the environment leads a client without options to
+        this node, and never to the shell's cluster."""
         with Node() as node, pytest.MonkeyPatch.context() as patch:
-            for name in "RUKUN_CA", "RUKUN_CERT", "RUKUN_KEY", "RUKUN_CLUSTER":
-                patch.delenv(name, raising=False)
+            for name in "CA", "CERT", "KEY", "CLUSTER", "TOKEN", "TOKEN_FILE":
+                patch.delenv(f"RUKUN_{name}", raising=False)
+            patch.setenv("RUKUN_ENDPOINTS", node.rpc)
             yield node
 
     @pytest.fixture

@@ -22,6 +22,18 @@ MOMENT_MAX = 10**10
 to_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
 
+class Json:
+    """A value that is already encoded, so that no serializer applies to it."""
+
+    __slots__ = ("data",)
+
+    def __init__(self, data: bytes):
+        self.data = data
+
+    def __repr__(self) -> str:
+        return f"<rukun JSON {self.data[:200].decode(errors='replace')}>"
+
+
 def encode(value: Any) -> tuple[bytes, int]:
     """bytes, bytearray and memoryview go raw, everything else as JSON.
 

@@ -1,4 +1,4 @@
-"""Makes the real libraries that the adapters plug into importable."""
+"""Makes the real libraries that the adapters and applications use importable."""
 
 import fcntl
 import hashlib
@@ -9,7 +9,7 @@ import sys
 from harness.paths import BUILD, ROOT, TESTS
 
 PACKAGES = ["django", "django-redis", "redis", "cachelib", "flask-caching", "limits", "hiredis",
-            "pydantic"]
+            "pydantic", "opentelemetry-sdk", "fastapi", "httpx"]
 PINS = TESTS / "support/pins/pip.txt"
 
 

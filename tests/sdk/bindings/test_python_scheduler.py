@@ -105,8 +105,8 @@ def test_a_retry_is_postponed_until_its_earlier_handler_is_written_off(
 
 
 def test_a_job_waits_for_its_group_even_if_it_cannot_be_postponed() -> None:
-    worker, old, new = Worker(3), job(_group="g"), job(_group="g")
-    worker.go([old, job(_group="g", topic="b")])
+    worker, old, new = Worker(3), job(group="g"), job(group="g")
+    worker.go([old, job(group="g", topic="b")])
     steps = worker.scheduler.admit(new)
     assert isinstance(advance(steps), Wait)
     worker.now = 2

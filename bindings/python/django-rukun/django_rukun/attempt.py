@@ -39,7 +39,7 @@ class Verdict(NamedTuple):
 class Attempt:
     """Runs in a thread of the worker's pool."""
 
-    def __init__(self, backend: RukunBackend, job: rukun.aio.Job, worker_id: str,
+    def __init__(self, backend: RukunBackend, job: rukun.aio.Job[Any], worker_id: str,
                  stopping: threading.Event):
         self._backend = backend
         self._job = job

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+from typing import Any
 
 import rukun
 import rukun.aio
@@ -22,9 +23,9 @@ class Fetcher:
         self._visibility = visibility
         self._polls: dict[str, asyncio.Task[None]] = {}
         self._wanted: set[str] = set()  # the topics for which `take` waits
-        self._arrived: list[rukun.aio.Job] = []
+        self._arrived: list[rukun.aio.Job[Any]] = []
 
-    async def take(self, skipped: set[str], wait: float) -> list[rukun.aio.Job]:
+    async def take(self, skipped: set[str], wait: float) -> list[rukun.aio.Job[Any]]:
         """Returns at most one job. It can return none before the wait is over."""
         for topic in [topic for topic, poll in self._polls.items() if poll.done()]:
             self._polls.pop(topic).result()
@@ -49,7 +50,7 @@ class Fetcher:
         return jobs
 
     async def _poll(self, queue: rukun.aio.Queue) -> None:
-        jobs: list[rukun.aio.Job] = []
+        jobs: list[rukun.aio.Job[Any]] = []
         while not jobs:
             jobs = await queue.take(visibility=self._visibility, wait=_POLL_SECONDS, keepalive=True)
         if queue.topic in self._wanted and not self._arrived:

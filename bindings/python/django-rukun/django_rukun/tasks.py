@@ -42,7 +42,7 @@ _ATTEMPTS_MAX = 15
 _ID = re.compile("[0-9a-f]{32}")
 
 #: In a running task, `current_job.get()` has `is_stopping` and `is_cancelled`.
-current_job: contextvars.ContextVar[rukun.aio.Job | None] = contextvars.ContextVar(
+current_job: contextvars.ContextVar[rukun.aio.Job[Any] | None] = contextvars.ContextVar(
     "django_rukun.job", default=None)
 
 

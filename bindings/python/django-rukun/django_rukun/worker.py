@@ -10,6 +10,7 @@ import socket
 import threading
 import uuid
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 import rukun
 import rukun.aio
@@ -34,7 +35,7 @@ class _Runner(Runner):
     """The SDK's asyncio worker, which gets its jobs from a `Fetcher`."""
 
     def __init__(self, backend: RukunBackend, topics: list[str],
-                 handle: Callable[[rukun.aio.Job], Awaitable[None]], concurrency: int,
+                 handle: Callable[[rukun.aio.Job[Any]], Awaitable[None]], concurrency: int,
                  is_burst: bool, stop: asyncio.Event):
         queues = list(map(rukun.aio.Client(backend.client).queue, topics))
         super().__init__(queues[0], handle, concurrency, backend.visibility, stop,
@@ -52,7 +53,7 @@ class _Runner(Runner):
         finally:
             await self._fetcher.close()
 
-    async def _take(self, fetch: Fetch) -> list[rukun.aio.Job] | rukun.Error:
+    async def _take(self, fetch: Fetch) -> list[rukun.aio.Job[Any]] | rukun.Error:
         was_idle = not self._scheduler.jobs
         try:
             jobs = await self._fetcher.take(fetch.skipped, 0 if self._is_burst else fetch.wait)
@@ -99,7 +100,7 @@ class Worker:
         self._stopping.set()
         self._stop.set()
 
-    async def _process(self, job: rukun.aio.Job) -> None:
+    async def _process(self, job: rukun.aio.Job[Any]) -> None:
         context = contextvars.copy_context()
         verdict = await asyncio.wrap_future(self._pool.submit(
             lambda: context.run(self._attempt, job)))
@@ -113,7 +114,7 @@ class Worker:
             log.error("dead-lettering message %s: %.1000s", job.message_id, verdict.reason)
             await job.reject(verdict.reason)
 
-    def _attempt(self, job: rukun.aio.Job) -> Verdict:
+    def _attempt(self, job: rukun.aio.Job[Any]) -> Verdict:
         """Treats database connections as Django does around a request."""
         current_job.set(job)
         try:

@@ -45,7 +45,7 @@ def _close_all() -> None:
             broker.settle_closed(list(broker.continuing), REQUEUE)
 
 
-def _is_stale(job: rukun.Job) -> bool:
+def _is_stale(job: rukun.Job[Any]) -> bool:
     try:
         job.check()
     except rukun.Error as error:
@@ -69,7 +69,7 @@ class Broker:
         #: By channel and consumer tag.
         self.consumers: dict[tuple[object, str], Consumer] = {}
         #: The deliveries of closed channels whose tasks are still running.
-        self.continuing: dict[str, rukun.Job] = {}
+        self.continuing: dict[str, rukun.Job[Any]] = {}
         self._loop: Any = None
         self._has_timer = False
         self._maintained_at = 0.0

@@ -42,7 +42,7 @@ def extend(client: rukun.Client, id: str, visibility: float) -> Request:
     return lambda to: int(_rukun.queue_extend_start(client._handle(), id, milliseconds, to))
 
 
-def jobs(client: rukun.Client, topic: str, outcome: Any) -> list[rukun.Job]:
+def jobs(client: rukun.Client, topic: str, outcome: Any) -> list[rukun.Job[Any]]:
     return client.queue(topic)._jobs(outcome)
 
 

@@ -116,7 +116,7 @@ def _join(link: Link, ids: list[str]) -> bytes:
     return zlib.decompress(base64.b64decode("".join(parts)))
 
 
-def decode(link: Link, job: rukun.Job) -> dict[str, Any]:
+def decode(link: Link, job: rukun.Job[Any]) -> dict[str, Any]:
     """The message of a delivery. Its tag is the delivery ID, which is unique."""
     is_text = job.encoding in (calls.JSON, calls.RAW)
     message: dict[str, Any] = loads(job.raw) if is_text else job.data

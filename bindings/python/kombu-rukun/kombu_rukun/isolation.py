@@ -11,6 +11,7 @@ from __future__ import annotations
 import datetime
 import time
 from collections.abc import Collection, Iterable
+from typing import Any
 
 import rukun
 from kombu.utils.json import loads  # type: ignore[import]
@@ -36,7 +37,7 @@ class Isolation:
         #: When the first suspect starts, even if other tasks are still running.
         self.drains_until = self.ends_at - seconds / 2
         #: The flagged delivery that waits for its turn.
-        self.held: rukun.Job | None = None
+        self.held: rukun.Job[Any] | None = None
         self.has_delivered = False
         self.is_extending = False
         #: Whether the fetch of a single message is in flight.
@@ -76,14 +77,14 @@ class Suspect:
             self._id in unsettled and time.monotonic() < self.started_at + self._patience)
 
 
-def visibility_of(suspect: rukun.Job, visibility: float) -> float:
+def visibility_of(suspect: rukun.Job[Any], visibility: float) -> float:
     """A task that crashes again stays away longer each time. Otherwise it would be first in the
     queue after every slow restart, and no other task would ever run."""
     doublings = min(max((suspect.failures or suspect.attempt - 1) - 1, 0), _DOUBLINGS_MAX)
     return min(visibility * (1 << doublings), _VISIBILITY_SECONDS_MAX)
 
 
-def seconds_until_eta(link: Link, job: rukun.Job) -> float:
+def seconds_until_eta(link: Link, job: rukun.Job[Any]) -> float:
     """Above 0 for a task that Celery would keep for later, when it could not run alone."""
     if worker.state_of(link) is None:
         return 0

@@ -47,7 +47,7 @@ class Window:
     """The unacknowledged messages of a channel, and the consumers that share its limit."""
 
     limit: int = 0
-    jobs: dict[str, rukun.Job] = dataclasses.field(default_factory=dict)
+    jobs: dict[str, rukun.Job[Any]] = dataclasses.field(default_factory=dict)
     #: The consumer whose turn is next comes first.
     consumers: list[Consumer] = dataclasses.field(default_factory=list)
 
@@ -57,7 +57,7 @@ class Consumer:
     window: Window
     queue: str
     no_ack: bool
-    deliver: Callable[[rukun.Job], object]
+    deliver: Callable[[rukun.Job[Any]], object]
     request: int | None = None
     #: When the request's wait ends.
     due: float = 0.0
@@ -84,7 +84,7 @@ class Receiver:
         self._consumers: list[Consumer] = []
         self._settling: dict[str, str] = {}
         # Control commands need no ack, and must not wait behind prefetched tasks.
-        self._buffers: dict[bool, collections.deque[tuple[Consumer, rukun.Job]]] = {
+        self._buffers: dict[bool, collections.deque[tuple[Consumer, rukun.Job[Any]]]] = {
             True: collections.deque(), False: collections.deque()}
         self._isolation: isolation.Isolation | None = None
         self._isolated: Consumer | None = None  # whose queue has the flagged messages
@@ -125,7 +125,7 @@ class Receiver:
             self.fetch()
         self._wait(lambda: consumer.request is None and self._settling.keys().isdisjoint(ids))
 
-    def steal(self, consumer: Consumer) -> rukun.Job | None:
+    def steal(self, consumer: Consumer) -> rukun.Job[Any] | None:
         """Ends a consumer's long poll, and takes its next message if it has one."""
         with self._mutex:
             due = consumer.due
@@ -135,7 +135,7 @@ class Receiver:
         self._wait(lambda: consumer.request is None or consumer.due != due)
         return self._unbuffer(consumer)
 
-    def _unbuffer(self, consumer: Consumer) -> rukun.Job | None:
+    def _unbuffer(self, consumer: Consumer) -> rukun.Job[Any] | None:
         """Takes a consumer's oldest undelivered message out of the buffer and the window."""
         with self._mutex:
             buffer = self._buffers[consumer.no_ack]
@@ -147,7 +147,7 @@ class Receiver:
                     return entry[1]
             return None
 
-    def next(self) -> tuple[Consumer, rukun.Job] | None:
+    def next(self) -> tuple[Consumer, rukun.Job[Any]] | None:
         """The next message to deliver. Raises the error of a request that failed."""
         with self._mutex:
             self._calls.collect()
@@ -175,7 +175,7 @@ class Receiver:
         with self._mutex:
             self._signal(has_work=True)
 
-    def _pop(self) -> tuple[Consumer, rukun.Job] | None:
+    def _pop(self) -> tuple[Consumer, rukun.Job[Any]] | None:
         for buffer in self._buffers.values():
             while buffer:
                 consumer, job = buffer.popleft()
@@ -244,7 +244,8 @@ class Receiver:
     def _unsettled(self) -> set[str]:
         return {id for consumer in self._consumers for id in consumer.window.jobs}
 
-    def _isolate(self, consumer: Consumer, suspect: rukun.Job, others: list[rukun.Job]) -> None:
+    def _isolate(self, consumer: Consumer, suspect: rukun.Job[Any],
+                 others: list[rukun.Job[Any]]) -> None:
         for other in self._consumers:
             if not other.no_ack:
                 self._cancel(other)
@@ -372,7 +373,7 @@ class Receiver:
         state.is_probing = False
         return not is_probe
 
-    def _postpone(self, job: rukun.Job) -> bool:
+    def _postpone(self, job: rukun.Job[Any]) -> bool:
         """Requeues a task that has timed out before and must wait for its ETA or a suspect."""
         if not (job.alone or job.failures):
             return False
@@ -386,7 +387,7 @@ class Receiver:
             self._send(REQUEUE, [job.id], delay_ms=math.ceil(seconds * 1000))
         return seconds > 0
 
-    def _buffer(self, consumer: Consumer, job: rukun.Job) -> None:
+    def _buffer(self, consumer: Consumer, job: rukun.Job[Any]) -> None:
         consumer.buffered += 1
         self._buffers[consumer.no_ack].append((consumer, job))
         if not consumer.no_ack:
@@ -469,7 +470,7 @@ class Receiver:
         for operation in ACK, REQUEUE:
             self._send(operation, batches[operation])
 
-    def withdraw(self, window: Window, ids: set[str]) -> dict[str, rukun.Job]:
+    def withdraw(self, window: Window, ids: set[str]) -> dict[str, rukun.Job[Any]]:
         """Takes those of the messages that are in the window out of it."""
         with self._mutex:
             return {id: window.jobs.pop(id) for id in ids if id in window.jobs}

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterable, AsyncIterator, Iterable, Mapping
 from typing import Any, Literal
 
-from .. import jobsets, paging
+from .. import jobsets, paging, tracing
 from ..handling import waits
 from ..jobsets import steps
 from ..jobsets.keys import KeyFunction, keys_of
@@ -40,20 +40,21 @@ class JobSet:
                      tenant: str | None = None, on_abort: Message | None = None,
                      key: KeyFunction | None = None, key_by_data: bool = False) -> JobSetInfo:
         jobsets.check_jobs(jobs, Iterable, AsyncIterable)
-        submission = Submission(
-            self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
-            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
-            keys_of(key, key_by_data))
-        if (earlier := await paging.run_async(submission.begin(),
-                                              self._call)) is not None:
-            return earlier
-        async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
-            if submission.add(data):
-                await paging.run_async(submission.flush(), self._call)
-                await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
-        info = await paging.run_async(submission.seal(), self._call)
-        self._inner._client._unowned_sets.note_submit(self._inner._key)
-        return info
+        with tracing.send("submit", self.topic):
+            submission = Submission(
+                self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
+                publish_options(None, group, delay, priority, headers=headers, tenant=tenant),
+                verify, keys_of(key, key_by_data))
+            if (earlier := await paging.run_async(submission.begin(),
+                                                  self._call)) is not None:
+                return earlier
+            async for data in jobs if isinstance(jobs, AsyncIterable) else _each(jobs):
+                if submission.add(data):
+                    await paging.run_async(submission.flush(), self._call)
+                    await asyncio.sleep(0)  # a repeat skips the stored jobs without a request
+            info = await paging.run_async(submission.seal(), self._call)
+            self._inner._client._unowned_sets.note_submit(self._inner._key)
+            return info
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
                    ttl: Duration | None = None, keep: Duration | None = None,

@@ -37,9 +37,9 @@ class Runner:
 
     limits: of each topic's handler."""
 
-    def __init__(self, queue: Consumer, handle: Callable[[Job], Awaitable[Any]], concurrency: int,
-                 visibility: float | None, stop: asyncio.Event, limits: Mapping[str, Limits],
-                 hung_handlers_max: int | None = None):
+    def __init__(self, queue: Consumer, handle: Callable[[Job[Any]], Awaitable[Any]],
+                 concurrency: int, visibility: float | None, stop: asyncio.Event,
+                 limits: Mapping[str, Limits], hung_handlers_max: int | None = None):
         self._queue = queue
         self._handle = handle
         self._visibility = visibility
@@ -49,7 +49,7 @@ class Runner:
         self._scheduler = Scheduler(limits, concurrency, self._wake,
                                     hung_handlers_max=hung_handlers_max)
         self._is_cancelling = False  # this runner cancels its handlers
-        self._tasks: dict[asyncio.Task[None], Job | None] = {}
+        self._tasks: dict[asyncio.Task[None], Job[Any] | None] = {}
         self._written_off: weakref.WeakSet[asyncio.Task[None]] = weakref.WeakSet()
         self._fetching: asyncio.Task[Any] | None = None
         self._sleepers: set[asyncio.Future[None]] = set()
@@ -100,7 +100,7 @@ class Runner:
             self._begin_stop()
 
     def _spawn(self, coroutine: Coroutine[Any, Any, None],
-               job: Job | None = None) -> asyncio.Task[None]:
+               job: Job[Any] | None = None) -> asyncio.Task[None]:
         task = self._loop.create_task(coroutine)
         self._tasks[task] = job
         task.add_done_callback(self._on_done)
@@ -187,7 +187,7 @@ class Runner:
             return error
         return None
 
-    async def _take(self, fetch: Fetch) -> list[Job] | errors.Error:
+    async def _take(self, fetch: Fetch) -> list[Job[Any]] | errors.Error:
         source = self._queue._without(fetch.skipped)
         try:
             return await source.take(visibility=self._visibility, max=fetch.jobs_max,
@@ -199,7 +199,7 @@ class Runner:
             log.warning("rukun: %s: cannot consume: %s", source._inner._label, error)
             return error
 
-    async def _process(self, job: Job) -> None:
+    async def _process(self, job: Job[Any]) -> None:
         job._settler = self._settler
         try:
             if await self._drive(self._scheduler.admit(job)):
@@ -217,7 +217,7 @@ class Runner:
         finally:
             self._scheduler.finish(job)
 
-    async def _handle_and_publish(self, job: Job, timeout: float | None) -> None:
+    async def _handle_and_publish(self, job: Job[Any], timeout: float | None) -> None:
         try:
             if timeout is None:
                 messages = await self._call_handler(job)
@@ -234,7 +234,7 @@ class Runner:
             await job._settle(job._calls.run, request)
 
     @staticmethod
-    async def _publish_after_ack(job: Job, messages: list[Any]) -> None:
+    async def _publish_after_ack(job: Job[Any], messages: list[Any]) -> None:
         requests = follow_ups.publishes(job, messages)
         while count := len(requests):
             with follow_ups.publishing(job, requests):
@@ -242,7 +242,7 @@ class Runner:
             if len(requests) == count:
                 await asyncio.sleep(follow_ups.RETRY_SECONDS)
 
-    async def _call_with_timeout(self, job: Job, timeout: float) -> list[Any]:
+    async def _call_with_timeout(self, job: Job[Any], timeout: float) -> list[Any]:
         """The handler gets its own task, because it may ignore its cancellation."""
         scope = waits.Scope()
 
@@ -273,7 +273,7 @@ class Runner:
                 await job._send(job._calls.finish, nack)
         return []
 
-    async def _call_handler(self, job: Job) -> list[Any]:
+    async def _call_handler(self, job: Job[Any]) -> list[Any]:
         """Returns the follow-up messages. A cancellation that is not meant for `run`, such as
         that of a task which the handler awaits, fails only the job."""
         created, own = follow_ups.watch(), asyncio.current_task()

@@ -48,8 +48,8 @@ class LiveHandlers:
     def add(self, job: BaseJob, now: float) -> None:
         assert (job.topic, job.message_id) not in self._by_message
         handler = self._by_message[job.topic, job.message_id] = Handler(job, now)
-        if job._group:
-            self._by_group[job.topic, job._group] = handler
+        if job.group:
+            self._by_group[job.topic, job.group] = handler
         if job.alone:
             self._ramp.note_start(now, not self._suspects)
             self._suspects.add(handler)
@@ -65,7 +65,7 @@ class LiveHandlers:
             self._free_group(handler)
 
     def _free_group(self, handler: Handler) -> None:
-        if self._by_group.get(key := (handler.job.topic, handler.job._group)) is handler:
+        if self._by_group.get(key := (handler.job.topic, handler.job.group)) is handler:
             del self._by_group[key]
 
     def due_for_write_off(self, now: float) -> list[Handler]:
@@ -101,7 +101,7 @@ class LiveHandlers:
         """The handler that keeps the job from starting, and the reason."""
         if handler := self._by_message.get((job.topic, job.message_id)):
             return handler, BESIDE_ITSELF
-        if (handler := self._by_group.get((job.topic, job._group))) and not handler.job.is_settled:
+        if (handler := self._by_group.get((job.topic, job.group))) and not handler.job.is_settled:
             return handler, BESIDE_GROUP
         # A suspect that waits for another one would wait forever.
         if job.alone and (handler := self.suspect()) and not self._fits_ramp(job) and \

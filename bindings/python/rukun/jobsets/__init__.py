@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
-from .. import paging, values
+from .. import paging, tracing, values
 from ..handling import waits
 from ..messages import Message, publish_options
 from ..records import Ending, JobSetInfo, JobSetResult
@@ -54,19 +54,20 @@ class JobSet:
 
         The other arguments are those of `open`."""
         check_jobs(jobs, Iterable)
-        submission = Submission(
-            self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
-            publish_options(None, group, delay, priority, headers=headers, tenant=tenant), verify,
-            keys_of(key, key_by_data))
-        if (earlier := paging.run(submission.begin(),
-                                  self._client.call)) is not None:
-            return earlier
-        for data in jobs:
-            if submission.add(data):
-                paging.run(submission.flush(), self._client.call)
-        info = paging.run(submission.seal(), self._client.call)
-        self._client._unowned_sets.note_submit(self._key)
-        return info
+        with tracing.send("submit", self.topic):
+            submission = Submission(
+                self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
+                publish_options(None, group, delay, priority, headers=headers, tenant=tenant),
+                verify, keys_of(key, key_by_data))
+            if (earlier := paging.run(submission.begin(),
+                                      self._client.call)) is not None:
+                return earlier
+            for data in jobs:
+                if submission.add(data):
+                    paging.run(submission.flush(), self._client.call)
+            info = paging.run(submission.seal(), self._client.call)
+            self._client._unowned_sets.note_submit(self._key)
+            return info
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
              ttl: Duration | None = None, keep: Duration | None = None,

@@ -28,7 +28,7 @@ def check(job: BaseJob, key: dict[str, str]) -> Steps[None]:
     if job.jobset == key["name"]:
         raise errors.Deadlock(f'the job cannot wait for its own job set "{job.jobset}"')
     group = None
-    if job._group:
+    if job.group:
         try:
             group = yield from _first_pending_group(key)
         except errors.Forbidden:
@@ -37,6 +37,6 @@ def check(job: BaseJob, key: dict[str, str]) -> Steps[None]:
                               subject=job.topic)
         except errors.Error:
             pass  # The pending job may be gone by now. The next snooze checks again.
-    if group and group == job._group:
+    if group and group == job.group:
         raise errors.Deadlock(f'job set "{key["name"]}" has a job behind this one in group '
                               f'"{group}"; give the set\'s jobs another group or topic')

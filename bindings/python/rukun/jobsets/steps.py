@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 from .. import _rukun, errors, paging, values
-from ..messages import Message
+from ..messages import Message, payload_of, request_fields
 from ..paging import Steps
 from ..records import JobSetInfo, JobSetResult
 from ..serializers import Codec
@@ -20,13 +20,6 @@ _TRACE_HEADERS = ("traceparent", "tracestate", "baggage")
 to_sorted_json = json.JSONEncoder(sort_keys=True, separators=(",", ":")).encode
 
 
-def payload_of(encoded: bytes, encoding: int) -> Fields:
-    """A copy, because an iterator may change and yield the same object again."""
-    if encoding == _rukun.RAW:
-        return {"data_base64": base64.b64encode(encoded).decode()}
-    return {"data": json.loads(encoded)}
-
-
 def next_step(codec: Codec, message: Message | None, name: str) -> Fields | None:
     """The cluster compares a repeated step by its bytes, so its keys are sorted."""
     if message is None:
@@ -34,11 +27,7 @@ def next_step(codec: Codec, message: Message | None, name: str) -> Fields | None
     if not isinstance(message, Message):
         raise TypeError(f"{name}: expected rukun.Message(topic, data), got "
                         f"{type(message).__name__}")
-    fields = dict(message._options, topic=message.topic)
-    if "unique" in fields:
-        fields["unique"] = {"key": fields["unique"], "scope": fields.pop("unique_scope")}
-    if "deliver_at_ms" in fields:
-        fields["deliver_at"] = fields.pop("deliver_at_ms")
+    fields = dict(request_fields(message._options), topic=message.topic)
     fields["headers"] = {key: text for key, text in fields.get("headers", {}).items()
                          if key in message._own_headers or key in _TRACE_HEADERS}
     fields.update(json.loads(to_sorted_json(payload_of(*codec.encode(message.data)))))

@@ -7,12 +7,13 @@ import zlib
 from typing import Any, NamedTuple
 
 from .. import _rukun, errors, values
+from ..messages import payload_of
 from ..paging import Steps
 from ..records import JobSetInfo
 from ..serializers import Codec
 from . import retention
 from .keys import Keys, hash_of
-from .steps import Fields, payload_of, to_sorted_json
+from .steps import Fields, to_sorted_json
 
 _BATCH_MAX = 1000
 _BATCH_BYTES = 512 << 10

@@ -10,9 +10,7 @@ Run it with `python -m rukun.worker MODULE:app`."""
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
-import dataclasses
 import datetime
 import functools
 import inspect
@@ -20,38 +18,38 @@ import logging
 import math
 import os
 import socket
-import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeVar
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, Any, TypeVar, Union, overload
 
 from .. import aio, errors, runner, schedule, termination, values
 from ..client import Client, deadline
 from ..handling.limits import Limits
+from ..job import Job
 from ..limiter import Limiter
-from ..queue import Job
 from ..queues import Order
+from ..tasks import Task
 from ..values import Duration
+from . import lifespan as lifespans
+from . import middleware
 from .declarations import FATAL, Declaration, Declarations
+from .handlers import Dispatcher, Handler
 from .loop import Loop
+
+if TYPE_CHECKING:
+    from .signatures import FollowUpDecorator, TaskDecorator
 
 __all__ = ["Worker"]
 
 F = TypeVar("F", bound=Callable[..., Any])
+M = TypeVar("M", bound=Callable[[Any], Union[Iterator[None], AsyncIterator[None]]])
+P = TypeVar("P")
+R = TypeVar("R")
 
 log = logging.getLogger("rukun")
 
 _BACKOFF_MAX_MS = 300_000
 _REQUEUE_SECONDS = 2.0
-
-
-@dataclasses.dataclass
-class _Handler:
-    function: Callable[[Any], Any]
-    is_async: bool
-    settings: dict[str, Any]  # of queue.configure
-    schedule: dict[str, Any] | None  # the fields of schedule.set
-    limits: Limits
 
 
 class Worker:
@@ -66,12 +64,16 @@ class Worker:
     shutdown_timeout: how long running jobs can continue after a stop. None: no limit.
     hung_handlers_max: `run` stops and raises HungHandlers when this many handlers are still running
         30 s after their timeout or the cancellation of their job. None: no limit.
+    lifespan: a generator function, blocking or async, or one that returns a context manager. It
+        gets the worker, and surrounds each `run`. What it yields becomes `state`.
 
     `client` and `aio` are the worker's blocking and asyncio clients, for use in handlers."""
 
     def __init__(self, client: Client | None = None, *, concurrency: int = 8,
                  order: Order = "round_robin", visibility: Duration = 30,
-                 shutdown_timeout: Duration | None = 25, hung_handlers_max: int | None = None):
+                 shutdown_timeout: Duration | None = 25, hung_handlers_max: int | None = None,
+                 lifespan: Callable[[Worker], Any] | None = None):
+        values.function(lifespan, "lifespan")
         if client is not None and not isinstance(client, Client):
             raise TypeError(f"client: expected a blocking rukun.Client, got {client!r}")
         self.client = client or Client(connect=False)
@@ -81,21 +83,67 @@ class Worker:
         self.visibility = visibility
         self.shutdown_timeout = shutdown_timeout
         self.hung_handlers_max = hung_handlers_max
-        self._handlers: dict[str, _Handler] = {}
+        self.state: Any = None
+        self._lifespan = lifespan
+        self._handlers: dict[str, Handler] = {}
+        self._middleware: list[middleware.Middleware] = []
         self._has_unfinished_jobs = False
 
-    def handler(self, topic: str, *, retries: int | None = None, backoff: Duration | None = None,
-                backoff_max: Duration | None = None, dead_topic: str | None = None,
-                cron: str | None = None, every: Duration | None = None,
-                timezone: str | datetime.tzinfo | None = None,
-                missed: schedule.Missed | None = None,
-                overlap: schedule.Overlap | None = None, timeout: Duration | None = None,
-                limit: Limiter | aio.Limiter | None = None, cancel_with_job: bool = False,
-                keep_ms: int | None = None, jitter: Duration | None = None) -> Callable[[F], F]:
+    def around(self, function: M) -> M:
+        """Registers middleware: a generator function that gets the job, and yields where the
+        handler runs. It runs in the handler's thread or task. The first one is outermost.
+
+        The handler's exception is raised at the `yield`, and still fails the attempt if it is
+        caught. So does the middleware's own, or a return without a `yield`. To skip a job or to
+        handle an error, settle the job. An async generator needs async handlers."""
+        middleware.check(function)
+        self._middleware.append(function)
+        return function
+
+    @overload
+    def handler(self, topic: str, *, retries: int | None = None,
+                backoff: Duration | None = None, backoff_max: Duration | None = None,
+                dead_topic: str | None = None, cron: str | None = None,
+                every: Duration | None = None, timezone: str | datetime.tzinfo | None = None,
+                missed: schedule.Missed | None = None, overlap: schedule.Overlap | None = None,
+                timeout: Duration | None = None, limit: Limiter | aio.Limiter | None = None,
+                cancel_with_job: bool = False, keep_ms: int | None = None,
+                jitter: Duration | None = None) -> Callable[[F], F]: ...
+
+    @overload
+    def handler(self,  # type: ignore[misc]  # it is a special case of the next one
+                topic: Task[P, None], *, retries: int | None = None,
+                backoff: Duration | None = None, backoff_max: Duration | None = None,
+                dead_topic: str | None = None, cron: str | None = None,
+                every: Duration | None = None, timezone: str | datetime.tzinfo | None = None,
+                missed: schedule.Missed | None = None, overlap: schedule.Overlap | None = None,
+                timeout: Duration | None = None, limit: Limiter | aio.Limiter | None = None,
+                cancel_with_job: bool = False, keep_ms: int | None = None,
+                jitter: Duration | None = None) -> FollowUpDecorator[P]: ...
+
+    @overload
+    def handler(self, topic: Task[P, R], *, retries: int | None = None,
+                backoff: Duration | None = None, backoff_max: Duration | None = None,
+                dead_topic: str | None = None, cron: str | None = None,
+                every: Duration | None = None, timezone: str | datetime.tzinfo | None = None,
+                missed: schedule.Missed | None = None, overlap: schedule.Overlap | None = None,
+                timeout: Duration | None = None, limit: Limiter | aio.Limiter | None = None,
+                cancel_with_job: bool = False, keep_ms: int | None = None,
+                jitter: Duration | None = None) -> TaskDecorator[P, R]: ...
+
+    def handler(self, topic: str | Task[Any, Any], *, retries: int | None = None,
+                backoff: Duration | None = None, backoff_max: Duration | None = None,
+                dead_topic: str | None = None, cron: str | None = None,
+                every: Duration | None = None, timezone: str | datetime.tzinfo | None = None,
+                missed: schedule.Missed | None = None, overlap: schedule.Overlap | None = None,
+                timeout: Duration | None = None, limit: Limiter | aio.Limiter | None = None,
+                cancel_with_job: bool = False, keep_ms: int | None = None,
+                jitter: Duration | None = None) -> Any:
         """Registers a function or an async function, which receives each job of the topic.
 
         A return acks the job, and an exception nacks it. A returned `rukun.Message`, or a list of
         them, is published atomically with the ack. Raise `rukun.Snooze` to postpone the job.
+        With a `rukun.Task`, `job.data` is its payload, and the handler returns its result.
 
         timeout: fails the attempt after this time. An async handler is cancelled, and the thread
             of a blocking one is abandoned.
@@ -110,29 +158,35 @@ class Worker:
         keep_ms: how long the status and result of a finished job are kept, in milliseconds.
 
         cron or every declares a schedule with the topic's name. See `rukun.Schedule.set`."""
-        if not isinstance(topic, str):
-            raise TypeError('topic: expected str; write @app.handler("topic")')
+        task = topic if isinstance(topic, Task) else None
+        name = topic.topic if isinstance(topic, Task) else topic
+        if not isinstance(name, str):
+            raise TypeError('topic: expected str or rukun.Task; write @app.handler("topic")')
+        if task is not None and task._keep_ms is not None:
+            if keep_ms not in (None, task._keep_ms):
+                raise ValueError(f"keep_ms: the task {name!r} has its own; pass keep= to Task")
+            keep_ms = task._keep_ms
         settings = _retry_settings(retries, backoff, backoff_max)
         settings |= values.options(
             dead_topic=dead_topic, keep_ms=values.number(keep_ms, "keep_ms", 0),
             retry_jitter_ms=None if jitter is None else values.milliseconds(jitter, "jitter"))
         timing = values.options(cron=cron, every=every, timezone=timezone, missed=missed,
                                 overlap=overlap)
-        fields = schedule.set_fields(self.client._codec, topic, **timing) if timing else None
+        fields = schedule.set_fields(self.client._codec, name, **timing) if timing else None
         limits = Limits(timeout, limit, cancel_with_job)
 
         def register(function: F) -> F:
             runner.check_handler(function, 1)
             if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-                raise TypeError(f"the handler of {topic!r} is a generator; return a list instead")
-            if topic in self._handlers:
-                raise ValueError(f"topic {topic!r} already has a handler")
+                raise TypeError(f"the handler of {name!r} is a generator; return a list instead")
+            if name in self._handlers:
+                raise ValueError(f"topic {name!r} already has a handler")
             is_async = any(map(inspect.iscoroutinefunction,
                                (inspect.unwrap(function), function, type(function).__call__)))
             if cancel_with_job and not is_async:
-                raise TypeError(f"cancel_with_job: the handler of {topic!r} is not async; call "
+                raise TypeError(f"cancel_with_job: the handler of {name!r} is not async; call "
                                 "job.check() in it instead")
-            self._handlers[topic] = _Handler(function, is_async, settings, fields, limits)
+            self._handlers[name] = Handler(function, is_async, task, settings, fields, limits)
             return function
         return register
 
@@ -143,99 +197,76 @@ class Worker:
 
         topics: serves only these. Default: all that have a handler.
         retries, backoff: for the handlers that do not set their own."""
+        return self._run(runner.Runner, topics, _retry_settings(retries, backoff, None), stop)
+
+    def _run(self, new_runner: Callable[..., runner.Runner], topics: Iterable[str] | None,
+             defaults: dict[str, Any], stop: threading.Event | None) -> bool:
         values.event(stop, "stop")
+        handlers = self._selected(topics)
+        consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
+        source = self.client.queues(*handlers, order=self.order, consumer=consumer)
+        grace = math.inf if self.shutdown_timeout is None else \
+            values.seconds(self.shutdown_timeout, "shutdown_timeout")
+
+        def handle(job: Job[Any]) -> Any:
+            try:
+                return dispatcher.handle(job)
+            except KeyboardInterrupt:
+                event.set()
+                raise
+
+        threads = new_runner(source, handle, self.concurrency,
+                             values.positive(self.visibility, "visibility") / 1000, event,
+                             {name: each.limits for name, each in handlers.items()}, grace=grace,
+                             fatal=FATAL, hung_handlers_max=self.hung_handlers_max)
+        declarations = Declarations(self.client, {
+            name: Declaration(defaults | each.settings, each.schedule)
+            for name, each in handlers.items()})
+        terminated: list[bool] = []
+        self._has_unfinished_jobs = False
+        with contextlib.closing(Loop()) as loop, \
+                termination.on_sigterm(functools.partial(terminated.append, True)):
+            dispatcher = Dispatcher(handlers, self._middleware, self.aio._calls, loop)
+            if not declarations.prepare(lambda pause: event.wait(pause) or terminated):
+                return True
+            with self._living(loop):
+                log.info("rukun: worker %s serves %s with concurrency %d", consumer,
+                         ", ".join(handlers), self.concurrency)
+                try:
+                    with declarations.maintained():
+                        if not terminated:
+                            threads.run()
+                finally:
+                    unfinished = [job for job in threads.unfinished() if not job.is_settled]
+                    self._has_unfinished_jobs = dispatcher.has_given_up = bool(unfinished)
+                    _requeue(unfinished)
+        return not self._has_unfinished_jobs
+
+    def _selected(self, topics: Iterable[str] | None) -> dict[str, Handler]:
         names = list(self._handlers) if topics is None else values.texts(topics, "topics")
         if not self._handlers:
             raise ValueError('the worker has no handlers; add one with @app.handler("topic")')
-        for name in set(names) - self._handlers.keys():
-            raise ValueError(f"topic {name!r} has no handler; choose from {list(self._handlers)}")
-        consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
-        source = self.client.queues(*names, order=self.order, consumer=consumer)
-        grace = math.inf if self.shutdown_timeout is None else \
-            values.seconds(self.shutdown_timeout, "shutdown_timeout")
-        defaults = _retry_settings(retries, backoff, None)
-        threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
-                                values.positive(self.visibility, "visibility") / 1000, event,
-                                {name: self._handlers[name].limits for name in names}, grace=grace,
-                                fatal=FATAL, hung_handlers_max=self.hung_handlers_max)
-        declarations = Declarations(self.client, {
-            name: Declaration(defaults | self._handlers[name].settings,
-                              self._handlers[name].schedule) for name in names})
-        terminated: list[bool] = []
-        self._loop, self._has_unfinished_jobs = Loop(), False
-        try:
-            with termination.on_sigterm(functools.partial(terminated.append, True)):
-                if declarations.prepare(lambda pause: event.wait(pause) or terminated):
-                    log.info("rukun: worker %s serves %s with concurrency %d", consumer,
-                             ", ".join(names), self.concurrency)
-                    with declarations.maintained():
-                        threads.run()
-        finally:
-            unfinished = [job for job in threads.unfinished() if not job.is_settled]
-            self._has_unfinished_jobs = bool(unfinished)
-            _requeue(unfinished)
-            self._loop.close()
-        return not unfinished
+        for name in names:
+            if name not in self._handlers:
+                raise ValueError(f"topic {name!r} has no handler; choose from "
+                                 f"{list(self._handlers)}")
+            for function in self._middleware:
+                if middleware.is_async(function) and not self._handlers[name].is_async:
+                    raise ValueError(f"the middleware {middleware.name_of(function)} is async, but "
+                                     f"the handler of {name!r} is not; a plain generator works "
+                                     "with both")
+        return {name: self._handlers[name] for name in names}
 
-    def _handle(self, stop: threading.Event, job: Job) -> Any:
-        try:
-            result = self._call(self._handlers[job.topic], job)
-        except KeyboardInterrupt:
-            stop.set()
-            raise
-        if inspect.iscoroutine(result):
-            result.close()
-            raise TypeError("the handler returned a coroutine; define it with 'async def'")
-        return result
-
-    def _call(self, handler: _Handler, job: Job) -> Any:
-        """A blocking decorator around an async function also runs in the job's thread, because
-        it may start an event loop of its own."""
-        with _django_connections():
-            if not handler.is_async:
-                return handler.function(job)
-            view = aio.Job._view(job, self.aio._calls)
-            result = handler.function(view)
-        if not (inspect.isawaitable(result) or job._settlements):
-            return result
-        return self._loop.run(self._await(view, result))
-
-    async def _await(self, job: aio.Job, result: Any) -> Any:
-        task, loop = asyncio.current_task(), asyncio.get_running_loop()
-        assert task is not None
-        job._interrupt = functools.partial(loop.call_soon_threadsafe, task.cancel)
-        if job._timeout is not None:  # the loop was blocked
-            task.cancel()
-        try:
-            return await job._conclude(lambda: result)
-        except asyncio.CancelledError:
-            if not self._has_unfinished_jobs:
-                job.check()
-                raise
-            return None  # the shutdown has requeued the job
-        finally:
-            job._interrupt = None
+    @contextlib.contextmanager
+    def _living(self, loop: Loop) -> Iterator[None]:
+        if self._lifespan is None:
+            yield
+            return
+        with lifespans.entered(lifespans.manager_of(self._lifespan, self), loop) as self.state:
+            yield
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"
-
-
-@contextlib.contextmanager
-def _django_connections() -> Iterator[None]:
-    """Treats this thread's database connections as Django does around a request. A broken
-    connection would otherwise fail every later job of the thread."""
-    def clean_up() -> None:
-        db = sys.modules.get("django.db")
-        if hasattr(db, "close_old_connections") and sys.modules["django.conf"].settings.configured:
-            assert db is not None
-            db.reset_queries()
-            db.close_old_connections()
-
-    clean_up()
-    try:
-        yield
-    finally:
-        clean_up()
 
 
 def _retry_settings(retries: int | None, backoff: Duration | None,
@@ -251,7 +282,7 @@ def _retry_settings(retries: int | None, backoff: Duration | None,
     return settings
 
 
-def _requeue(jobs: list[Job]) -> None:
+def _requeue(jobs: list[Job[Any]]) -> None:
     """During an outage, the jobs are redelivered after their visibility timeout instead."""
     is_reachable = True
     for job in jobs:

@@ -28,18 +28,26 @@ class Loop:
         self._started.set_result(asyncio.get_running_loop())
         await self._closing.wait()
 
-    def run(self, awaitable: Awaitable[Any]) -> Any:
-        """Blocks the calling thread until the awaitable is done, and returns its result."""
+    def start(self, awaitable: Awaitable[Any]) -> concurrent.futures.Future[Any]:
+        """Runs the awaitable in a new task. Pass the future to `result`."""
         async def guarded() -> tuple[Any, BaseException | None]:
             try:
                 return await awaitable, None
             except BaseException as error:  # SystemExit would end the loop
                 return None, error
 
-        result, error = asyncio.run_coroutine_threadsafe(guarded(), self._loop).result()
+        return asyncio.run_coroutine_threadsafe(guarded(), self._loop)
+
+    @staticmethod
+    def result(started: concurrent.futures.Future[Any]) -> Any:
+        result, error = started.result()
         if error is not None:
             raise error
         return result
+
+    def run(self, awaitable: Awaitable[Any]) -> Any:
+        """Blocks the calling thread until the awaitable is done, and returns its result."""
+        return self.result(self.start(awaitable))
 
     def close(self) -> None:
         """Cancels the remaining tasks."""

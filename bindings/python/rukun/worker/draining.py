@@ -1,0 +1,121 @@
+"""Runs a worker until no job is left, without waiting for delays. See `rukun.testing.drain`.
+
+The worker is the real one, but its polls do not wait. When a poll finds nothing and no handler
+runs, the next delayed job becomes ready. A simulated clock keeps such jobs in their order."""
+
+from __future__ import annotations
+
+import collections
+import copy
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from .. import errors, paging
+from ..handling.limits import Limits
+from ..handling.scheduler import Fetch
+from ..job import Job
+from ..runner import Runner
+
+DELIVERIES_MAX = 1000
+#: A job that polls by snoozing falls behind other delayed jobs after this many deliveries. It would
+#: otherwise reach the limit before a job that is due hours later.
+_DELIVERIES_PER_TURN = 10
+_PAUSE_SECONDS = 0.005
+
+
+class DrainingRunner(Runner):
+    def __init__(self, timeout: float, source: Any, handle: Any, concurrency: int,
+                 visibility: float, stop: Any, limits: Mapping[str, Limits], **options: Any):
+        super().__init__(source, handle, concurrency, visibility, stop,
+                         {topic: _without_rate(each) for topic, each in limits.items()}, **options)
+        self._call = source._client.call
+        self._timeout, self._until = timeout, time.monotonic() + timeout
+        self._deliveries: collections.Counter[str] = collections.Counter()
+        self._skipped_ms = 0.0  # how far the simulated clock is ahead
+        #: By topic and message ID: when a delayed job is due on the simulated clock.
+        self._due: dict[str, dict[str, float]] = {topic: {} for topic in limits}
+
+    def _take(self, fetch: Fetch) -> list[Job[Any]] | errors.Error:
+        # The order matters: a job passes from a handler through an outbox to a topic.
+        was_busy = bool(self.unfinished())
+        is_quiet = not (was_busy or fetch.skipped or self._is_relaying())
+        jobs = self._source._without(fetch.skipped).take(
+            visibility=self._visibility, max=fetch.jobs_max, keepalive=True)
+        self._count(jobs)
+        if not jobs and not (is_quiet and self._advance()):
+            with self._mutex:
+                if self._scheduler.jobs or not was_busy:
+                    self._changed.wait(_PAUSE_SECONDS)
+        return jobs
+
+    def _tick(self) -> None:
+        super()._tick()
+        if time.monotonic() >= self._until and not self._stop.is_set():  # all slots may be busy
+            self._failure, self._grace = self._failure or self._timed_out(), 0
+            self._stop.set()
+
+    def _poll(self) -> None:
+        super()._poll()
+        self._stop.set()  # otherwise the run would end only at its next tick
+
+    def _timed_out(self) -> TimeoutError:
+        topics = sorted({job.topic for job in self.unfinished()})
+        return TimeoutError(f"drain: jobs are left after {self._timeout:g} s"
+                            + (f"; handlers of {', '.join(topics)} are running" if topics else ""))
+
+    def _count(self, jobs: list[Job[Any]]) -> None:
+        for job in jobs:
+            self._due[job.topic].pop(job.message_id, None)
+            self._deliveries[job.message_id] += 1
+            if self._deliveries[job.message_id] > DELIVERIES_MAX:
+                for each in jobs:
+                    each._give_back()
+                raise RuntimeError(f"drain: job {job.message_id} of {job.topic!r} has not ended "
+                                   f"after {DELIVERIES_MAX} deliveries")
+
+    def _is_relaying(self) -> bool:
+        """Other topics count too, because they can fan out to those of the worker."""
+        topics = paging.run(paging.listing("queue.list", "topics"), self._call)
+        return any(self._call("queue.outbox", topic=each["topic"])["outboxes"] for each in topics)
+
+    def _advance(self) -> bool:
+        """Releases the next delayed job, or stops the worker. Returns False if it must wait."""
+        infos = {topic: info for topic in self._due if not (info := self._info(topic))["paused"]}
+        delayed = [(self._deliveries[id] // _DELIVERIES_PER_TURN, due, topic, id)
+                   for topic, info in infos.items()
+                   for id, due in self._delayed(topic, info["delayed"]).items()]
+        if delayed:
+            _, due, topic, id = min(delayed)
+            self._skipped_ms = max(self._skipped_ms, due - time.time() * 1000)
+            del self._due[topic][id]
+            self._call("queue.redrive", topic=topic, ids=[id])
+            return True
+        if any(info["in_flight"] or info["ready"] for info in infos.values()):
+            return False  # a rate limit or another consumer holds them back
+        with self._mutex:
+            self._scheduler.stop()
+        return True
+
+    def _info(self, topic: str) -> dict[str, Any]:
+        try:
+            info: dict[str, Any] = self._call("queue.info", topic=topic)
+        except errors.NotFound:
+            return {"paused": False, "ready": 0, "delayed": 0, "in_flight": 0}
+        return info
+
+    def _delayed(self, topic: str, count: int) -> dict[str, float]:
+        known = self._due[topic]
+        if len(known) != count:
+            lines = paging.run(paging.peek(topic, False, count, "delayed", None),
+                               self._call) if count else []
+            self._due[topic] = {
+                line["message_id"]: known.get(line["message_id"], line["due_at"] + self._skipped_ms)
+                for line in lines}
+        return self._due[topic]
+
+
+def _without_rate(limits: Limits) -> Limits:
+    limits = copy.copy(limits)
+    limits.limiter = limits.pace = None
+    return limits

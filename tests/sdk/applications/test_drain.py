@@ -1,0 +1,117 @@
+"""`rukun.testing.drain`. Every delay here is far longer than a test may take."""
+
+import threading
+
+import pytest
+import rukun
+from rukun.testing import drain
+
+DAY = 86_400
+
+
+def test_without_jobs_it_returns(app, topic):
+    app.handler(topic)(print)
+    drain(app)
+
+
+def test_delayed_jobs_and_retries_run_in_the_order_in_which_they_are_due(app, topic):
+    runs = []
+
+    @app.handler(topic, retries=2, backoff=3600)
+    def handle(job):
+        runs.append(job.data)
+        if job.data == "failing":
+            raise ValueError
+
+    queue = app.client.queue(topic)
+    for data, delay in ("day", DAY), ("90 min", 5400), ("failing", 0), ("30 min", 1800):
+        queue.publish(data, delay=delay)
+    drain(app)
+    assert runs == ["failing", "30 min", "failing", "90 min", "failing", "day"]
+    assert queue.info()["dead"] == 1
+
+
+def test_follow_ups_copies_next_steps_and_dead_letters_all_run(app, topic):
+    runs, queue = [], app.client.queue
+
+    @app.handler(f"{topic}/first")
+    def first(job):
+        return rukun.Message(f"{topic}/events", None, delay=DAY)
+
+    @app.handler(f"{topic}/copy")
+    def copy(job):
+        parts = queue(f"{topic}/part").jobset(job.message_id)
+        parts.submit([1, 2], delay=DAY, on_complete=rukun.Message(f"{topic}/last", "complete"))
+        runs.append(f"{job.wait_for(parts).done} done")
+
+    @app.handler(f"{topic}/part", dead_topic=f"{topic}/last")
+    async def part(job):
+        if job.data == 2:
+            await job.reject()
+
+    app.handler(f"{topic}/last")(lambda job: runs.append(str(job.data)))
+    queue(f"{topic}/events").subscribe(f"{topic}/copy")
+    queue(f"{topic}/first").publish(None)
+    drain(app)
+    assert sorted(runs) == ["1 done", "2", "complete"]
+
+
+def test_a_job_behind_a_delayed_one_of_its_group_runs(app, topic):
+    runs = []
+    app.handler(topic, limit=app.client.limiter(topic, 1, per=DAY))(
+        lambda job: runs.append(job.data))
+    app.client.queue(topic).publish(1, group="g", delay=DAY)
+    app.client.queue(topic).publish(2, group="g")
+    drain(app)
+    assert runs == [1, 2]
+
+
+def test_a_job_that_polls_does_not_starve_a_later_one(app, topic):
+    done = []
+
+    @app.handler(topic)
+    def handle(job):
+        if job.data == "poller" and not done:
+            raise rukun.Snooze(60)
+        done.append(job.data)
+
+    app.client.queue(topic).publish("poller")
+    app.client.queue(topic).publish("late", delay=7 * DAY)
+    drain(app)
+    assert done == ["late", "poller"]
+
+
+def test_the_jobs_of_a_paused_or_omitted_topic_stay(app, topic):
+    names = [f"{topic}/{name}" for name in ("paused", "omitted")]
+    for name in names:
+        app.handler(name)(print)
+        app.client.queue(name).publish(1)
+    app.client.queue(names[0]).pause()
+    drain(app, topics=names[:1])
+    assert [app.client.queue(name).info()["ready"] for name in names] == [1, 1]
+
+
+def test_a_job_that_never_ends_raises(app, topic):
+    runs = []
+
+    @app.handler(topic)
+    def handle(job):
+        runs.append(job.attempt)
+        raise rukun.Snooze(DAY)
+
+    app.client.queue(topic).publish(None)
+    with pytest.raises(RuntimeError, match="has not ended after 1000 deliveries"):
+        drain(app, timeout=600)
+    assert len(runs) == 1000
+
+
+@pytest.mark.parametrize("kind", ["chain", "hung"])
+def test_endless_work_raises_at_the_timeout(app, topic, kind):
+    ended = threading.Event()
+    app.concurrency = 1
+    app.handler(topic)(lambda job: rukun.Message(topic, None, delay=DAY) if kind == "chain"
+                       else ended.wait())
+    app.client.queue(topic).publish(None)
+    with pytest.raises(TimeoutError, match="jobs are left"):
+        drain(app, timeout=0.2)
+    ended.set()

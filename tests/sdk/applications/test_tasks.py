@@ -1,0 +1,200 @@
+"""Typed jobs."""
+
+import asyncio
+import dataclasses
+import datetime
+import json
+import math
+import os
+import pathlib
+import subprocess
+import sys
+import uuid
+
+import pydantic
+import pytest
+import rukun
+import rukun.aio
+from harness.paths import BUILD, ROOT
+from rukun.testing import drain
+from rukun.worker import Worker
+
+NOW = datetime.datetime(2027, 1, 5, tzinfo=datetime.timezone.utc)
+
+
+@dataclasses.dataclass
+class Line:
+    sku: uuid.UUID
+    price: float
+
+
+@dataclasses.dataclass
+class Order:
+    at: datetime.datetime
+    lines: list[Line]
+
+
+class Invoice(pydantic.BaseModel):
+    total: float = pydantic.Field(alias="totalDue")
+    note: str = ""
+
+
+class Login(pydantic.BaseModel):
+    password: pydantic.SecretStr
+
+
+@dataclasses.dataclass
+class RushOrder(Order):
+    hours: int
+
+
+ORDER = Order(NOW, [Line(uuid.UUID(int=1), 2.5)])
+
+
+@pytest.fixture
+def task(topic):
+    return rukun.Task(topic, Order, result=Invoice)
+
+
+def bill(job):
+    assert job.data == ORDER
+    return Invoice(totalDue=job.data.lines[0].price)
+
+
+async def bill_async(job):
+    return bill(job)
+
+
+@pytest.mark.parametrize("handle", [bill, bill_async])
+@pytest.mark.parametrize("serializer", [None, rukun.TypedSerializer()], ids=["plain", "typed"])
+def test_both_sides_get_objects_and_the_cluster_has_plain_json(connect, task, handle, serializer):
+    app = Worker(connect(serializer=serializer))
+    app.handler(task)(handle)
+    ticket = task.publish(app.client, ORDER, tenant="acme")
+    assert app.client.call("queue.peek", topic=task.topic)["messages"][0]["message"] == {
+        "at": "2027-01-05T00:00:00Z", "lines": [{"sku": str(uuid.UUID(int=1)), "price": 2.5}]}
+    with pytest.raises(TimeoutError, match="is still ready"):
+        ticket.result(timeout=0)
+    drain(app)
+    assert ticket.result() == task.ticket(connect(), ticket.id).result() == Invoice(totalDue=2.5)
+    assert app.client.call("queue.job", id=ticket.id)["result"] == {"totalDue": 2.5, "note": ""}
+
+
+def test_an_asyncio_client_gets_an_async_ticket(app, task):
+    app.handler(task)(bill)
+
+    async def main():
+        kept, cancelled = [await task.publish(app.aio, ORDER) for _ in range(2)]
+        assert await cancelled.cancel()
+        await asyncio.to_thread(drain, app)
+        assert (await kept.status()).result == await kept.result() == Invoice(totalDue=2.5)
+        with pytest.raises(rukun.JobFailed, match="is removed"):
+            await cancelled.result()
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("kind, payload", [
+    (Order, dataclasses.asdict(ORDER)), (Order, None), (Order, Order("today", [])),
+    (Order, RushOrder(NOW, [], 1)), (Line, Line(uuid.UUID(int=1), math.nan)), (int, "1"),
+    (Order, object()), (Login, Login(password="hunter2"))])
+def test_a_payload_that_would_not_arrive_equal_is_not_published(client, topic, kind, payload):
+    with pytest.raises(ValueError, match="the payload of") as raised:
+        rukun.Task(topic, kind, keep=60).publish(client, payload)
+    assert "hunter2" not in str(raised.value)
+    with pytest.raises(rukun.NotFound):
+        client.queue(topic).info()
+
+
+def test_unknown_fields_are_ignored_and_an_invalid_payload_uses_its_retries(app, task):
+    calls = []
+    app.handler(task, retries=1)(lambda job: calls.append(job.data) or Invoice(totalDue=0))
+    plain = json.loads(task.encode(ORDER).data)
+    good, bad = (task.ticket(app.client, app.client.queue(task.topic).publish(plain | change))
+                 for change in ({"coupon": 1}, {"lines": [{"sku": 7}]}))
+    drain(app)
+    assert (calls, good.result().total, bad.status().failures) == ([ORDER], 0, 2)
+    with pytest.raises(rukun.JobFailed, match=r"is dead: .* is invalid: lines\.0\.sku"):
+        bad.result()
+
+
+def ignore_the_error(job):
+    with pytest.raises(ValueError):
+        job.ack("wrong")
+    return bill(job)
+
+
+@pytest.mark.parametrize("result, handle", [
+    (Invoice, lambda job: None), (Invoice, lambda job: {"totalDue": 1}),
+    (Invoice, lambda job: rukun.Message("a", 1)), (Invoice, ignore_the_error), (None, bill)])
+def test_a_wrong_result_fails_the_attempt(app, topic, result, handle):
+    task = rukun.Task(topic, Order, result=result)
+    app.handler(task, retries=0)(handle)
+    ticket = task.publish(app.client, ORDER)
+    drain(app)
+    with pytest.raises(rukun.JobFailed, match="result"):
+        ticket.result()
+
+
+def test_the_result_is_stored_only_after_the_middleware(app, task):
+    @app.around
+    def commit(job):
+        yield
+        raise ConnectionError("cannot commit")
+
+    app.handler(task, retries=0)(bill)
+    ticket = task.publish(app.client, ORDER)
+    drain(app)
+    with pytest.raises(rukun.JobFailed, match="cannot commit"):
+        ticket.result()
+
+
+def test_typed_follow_ups_batches_and_job_sets(app, task, topic):
+    lines, prices = rukun.Task(f"{topic}/lines", Line), []
+    app.handler(lines)(lambda job: prices.append(job.data.price))
+
+    @app.handler(task)
+    def split(job):
+        job.ack(invoice := bill(job), publish=[lines.message(line) for line in job.data.lines])
+        return invoice
+
+    ticket, queue = task.publish(app.client, ORDER), app.client.queue(lines.topic)
+    one, two, three = (Line(uuid.UUID(int=1), price) for price in (1, 2, 3))
+    queue.publish_many([lines.encode(one), lines.message(two, priority=1)])
+    queue.jobset("set").submit([lines.encode(three)])
+    drain(app)
+    assert (ticket.result().total, sorted(prices)) == (2.5, [1, 2, 2.5, 3])
+
+
+def test_keep_has_one_source(app, topic):
+    task = rukun.Task(topic, int, keep=90)
+    task.publish(app.client, 1)
+    assert app.client.queue(topic).info()["keep_ms"] == 90_000
+    with pytest.raises(ValueError, match="keep_ms"):
+        app.handler(task, keep_ms=1)
+
+
+def test_importing_the_package_loads_no_optional_dependency():
+    script = ("import sys, rukun, rukun.aio, rukun.worker\n"
+              "assert not {'pydantic', 'opentelemetry', 'django'} & sys.modules.keys()\n"
+              "import pydantic, opentelemetry.trace")
+    subprocess.run([sys.executable, "-B", "-c", script], check=True,
+                   env={"PYTHONPATH": os.pathsep.join(sys.path)})
+
+
+@pytest.mark.parametrize("statement, extra", [("rukun.Task('a', int)", "typed"),
+                                              ("import rukun.otel", "otel")])
+def test_a_missing_dependency_names_its_extra(statement, extra):
+    done = subprocess.run([sys.executable, "-B", "-S", "-c", f"import rukun; {statement}"],
+                          env={"PYTHONPATH": str(BUILD / "bindings/python")}, capture_output=True)
+    assert f"install rukun[{extra}]".encode() in done.stderr
+
+
+def test_mypy_rejects_exactly_the_wrong_lines():
+    program = pathlib.Path(__file__).with_name("typed_program.py")
+    done = subprocess.run(
+        [sys.executable, "-B", "-m", "mypy", "--strict", "--follow-imports=silent",
+         f"--cache-dir={BUILD / 'tests/sdk/mypy-cache'}", program],
+        env={"MYPYPATH": str(ROOT / "bindings/python")}, capture_output=True, text=True)
+    found = {int(line.split(":")[1]) for line in done.stdout.splitlines() if ": error:" in line}
+    assert found == {number for number, line in enumerate(program.read_text().splitlines(), 1)
+                     if line.endswith("# wrong")}, done.stdout + done.stderr

@@ -1,0 +1,150 @@
+"""The lifespan, and what only Python's middleware has. The conformance suite has the rest."""
+
+import asyncio
+import contextlib
+import contextvars
+import functools
+import threading
+
+import pytest
+import rukun
+from rukun.testing import drain
+from rukun.worker import Worker
+
+TENANT = contextvars.ContextVar("tenant")
+
+
+def place():
+    with contextlib.suppress(RuntimeError):
+        return asyncio.current_task()
+    return threading.current_thread()
+
+
+def blocking_decorator(function):
+    return functools.wraps(function)(lambda job: asyncio.run(function(job)))
+
+
+@pytest.mark.parametrize("kind", ["blocking", "async", "async middleware", "decorated"])
+def test_middleware_runs_where_the_handler_does(app, topic, kind):
+    places, tenants = [], []
+
+    def plain(job):
+        token = TENANT.set(job.tenant)
+        places.append(place())
+        yield
+        places.append(place())
+        TENANT.reset(token)
+
+    async def awaiting(job):
+        with contextlib.contextmanager(plain)(job):
+            await asyncio.gather()
+            yield
+
+    def handle(job):
+        places.append(place())
+        tenants.append(TENANT.get())
+        return rukun.Message(f"{topic}/next", None)
+
+    async def handle_async(job):
+        return handle(job)
+
+    app.around(awaiting if kind == "async middleware" else plain)
+    app.handler(topic, retries=0)({"blocking": handle, "decorated": blocking_decorator(
+        handle_async)}.get(kind, handle_async))
+    app.client.queue(topic).publish(None, tenant="acme")
+    drain(app)
+    assert (tenants, len(places)) == (["acme"], 3)
+    assert len(set(places)) == 1 + (kind == "decorated")
+    assert app.client.queue(f"{topic}/next").info()["ready"] == 1
+
+
+def test_middleware_can_turn_an_error_into_a_snooze(app, topic):
+    failures = []
+
+    @app.around
+    def postpone(job):
+        try:
+            yield
+        except ConnectionError:
+            raise rukun.Snooze(600) from None
+
+    @app.handler(topic, retries=0)
+    def handle(job):
+        failures.append(job.failures)
+        if len(failures) == 1:
+            raise ConnectionError
+
+    app.client.queue(topic).publish(None)
+    drain(app)
+    assert failures == [0, 0]
+
+
+def test_a_second_yield_fails_the_attempt(app, topic):
+    app.around(lambda job: (yield from [None, None]))
+    app.handler(topic, retries=0)(print)
+    id = app.client.queue(topic).publish(None)
+    drain(app)
+    assert "yields more than once" in app.client.queue(topic).status(id).reason
+
+
+def test_middleware_that_cannot_work_is_rejected(app, topic):
+    async def awaiting(job):
+        yield
+
+    for wrong in print, None, contextlib.asynccontextmanager(awaiting):
+        with pytest.raises(TypeError, match="around"):
+            app.around(wrong)
+    app.around(awaiting)
+    app.handler(topic)(print)
+    with pytest.raises(ValueError, match="awaiting is async, but the handler"):
+        app.run()
+
+
+@pytest.mark.parametrize("is_decorated", [False, True])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_lifespan_surrounds_the_jobs(client, topic, is_async, is_decorated):
+    events = []
+
+    def plain(worker):
+        assert worker is app
+        events.append("open")
+        start = place()
+        yield getattr(start, "get_loop", lambda: "state")()
+        events.append("close" if place() is start else "moved")
+
+    async def awaiting(worker):
+        with contextlib.contextmanager(plain)(worker) as state:
+            yield state
+
+    decorate = contextlib.asynccontextmanager if is_async else contextlib.contextmanager
+    lifespan = awaiting if is_async else plain
+    app = Worker(client, lifespan=decorate(lifespan) if is_decorated else lifespan)
+
+    @app.handler(topic)
+    async def handle(job):
+        events.append(app.state == (asyncio.get_running_loop() if is_async else "state"))
+
+    for _ in range(2):
+        client.queue(topic).publish(None)
+        drain(app)
+    assert events == ["open", True, "close"] * 2
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("when, left", [("open", 1), ("close", 0)])
+def test_an_error_of_the_lifespan_ends_the_run(client, topic, is_async, when, left):
+    def plain(_):
+        if when == "close":
+            yield
+        raise ConnectionError
+
+    async def awaiting(_):
+        for state in plain(_):
+            yield state
+
+    app = Worker(client, lifespan=awaiting if is_async else plain)
+    app.handler(topic)(print)
+    client.queue(topic).publish(None)
+    with pytest.raises(ConnectionError):
+        drain(app)
+    assert client.queue(topic).info()["ready"] == left
