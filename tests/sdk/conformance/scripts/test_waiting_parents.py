@@ -88,6 +88,7 @@ def test_a_job_that_has_not_waited_leaves_no_set_to_release_or_retain(sdk):
     script.stops()
 
 
+@pytest.mark.needs("worker_concurrency")
 def test_each_set_of_no_handler_is_retained_once(sdk):
     """One set is submitted twice, and two jobs snooze at the same time."""
     script, key = Worker(sdk, concurrency=2, methods=["jobset.retain"]), key_of(sdk)

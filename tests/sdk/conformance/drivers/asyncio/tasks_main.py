@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import json
 import sys
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -89,8 +90,29 @@ class TaskCommands(Commands):
         stop = self._stops[command["id"]]
         if command.get("stopped"):
             stop.set()
-        await self.queue(command).run(handle, stop=stop, **self.run_options(command))
+        if "middleware" in command:
+            await self._run_worker(command, stop)
+        else:
+            await self.queue(command).run(handle, stop=stop, **self.run_options(command))
         return {"stopped": stop.is_set()}
+
+    async def _run_worker(self, command: Fields, stop: asyncio.Event) -> None:
+        """A `Worker` has its own loop, while the callbacks belong to this one."""
+        loop, stopping = asyncio.get_running_loop(), threading.Event()
+
+        async def callback(job: rukun.aio.Job) -> Any:
+            return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(
+                self._callback(command, self.job_fields(job)), loop))
+
+        async def handle(job: rukun.aio.Job) -> Any:
+            result = await callback(job)
+            return self.defer(result.kind, lambda: callback(job)) if result else None
+
+        app = self.worker(command, self.client(command)._inner, handle)
+        (thread := threading.Thread(target=app.run, kwargs={"stop": stopping}, daemon=True)).start()
+        await stop.wait()
+        stopping.set()
+        await asyncio.to_thread(thread.join)
 
     def defer(self, kind: str, work: Callable[[], Any]) -> Any:
         if kind == "promises":

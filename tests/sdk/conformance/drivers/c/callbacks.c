@@ -71,8 +71,7 @@ static void wait_for_job(struct command *command, const rukun_work *work, json_t
     rukun_list_free(list);
 }
 
-/* Only the submits of a `wait_for_set`. */
-static rukun_status submit_sets(const rukun_work *work, json_t *fields, rukun_error *err)
+static rukun_status wait_for_set(rukun_work *work, json_t *fields, rukun_error *err)
 {
     const struct command all = {.request = fields};
     const json_t *submits = field_of(&all, "submit");
@@ -88,7 +87,9 @@ static rukun_status submit_sets(const rukun_work *work, json_t *fields, rukun_er
                                      text_of(&own, "name"), jobs, count, NULL, NULL, err);
         free(jobs);
     }
-    return status;
+    if (status != RUKUN_OK || text_of(&all, "name") == NULL) return status;
+    return rukun_work_wait_for(work, text_of(&all, "topic"), text_of(&all, "name"), NULL,
+                               err);
 }
 
 static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
@@ -97,9 +98,9 @@ static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
     if (flag_of(command, "quick")) return RUKUN_OK;
     if (flag_of(command, "echo")) return rukun_work_ack(work, &work->message, NULL, 0, err);
     struct job *job = job_keep(work->client, work->id, NULL, work);
-    const struct command resume = {
-        .request =
-            call_harness(command, job_describe(work->deliveries, work->index), work->id)};
+    json_t *event = job_describe(work->deliveries, work->index);
+    (void)json_object_set_new(event, "scope", json_string(middleware_scope()));
+    const struct command resume = {.request = call_harness(command, event, work->id)};
     job->work = NULL;
     if (resume.request == NULL || flag_of(&resume, "crash")) pthread_exit(NULL);
     if (field_of(&resume, "fail") != NULL) return fail_with(err, text_of(&resume, "fail"));
@@ -109,7 +110,7 @@ static rukun_status handle(rukun_work *work, void *context, rukun_error *err)
     if (field_of(&resume, "publish") != NULL)
         return ack_with_follow_ups(work, &resume, err);
     if (field_of(&resume, "wait_for_set") != NULL)
-        return submit_sets(work, field_of(&resume, "wait_for_set"), err);
+        return wait_for_set(work, field_of(&resume, "wait_for_set"), err);
     if (field_of(&resume, "wait_for") != NULL)
         wait_for_job(command, work, field_of(&resume, "wait_for"));
     return RUKUN_OK;
@@ -138,6 +139,8 @@ static void run_worker(struct command *command)
     const char *topics[LIST_MAX + 1];
     opts.topics = texts_of(topics, command, "topics");
     if (flag_of(command, "on_error")) opts.on_error = log_job_error;
+    struct layers layers;
+    middleware_of(&opts, &layers, command);
     if (flag_of(command, "bad_options")) opts.struct_size = 0;
     rukun_error err;
     rukun_error_init(&err);

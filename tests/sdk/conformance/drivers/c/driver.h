@@ -88,6 +88,25 @@ json_t *job_describe(const rukun_deliveries *deliveries, size_t index);
 rukun_client *job_client(const char *id);
 void follow_ups_of(struct follow_ups *out, const json_t *items);
 
+/* middleware.c */
+
+enum { LAYERS_MAX = 8 };
+
+struct layers {
+    rukun_middleware items[LAYERS_MAX];
+    struct layer {
+        const struct command *command;
+        int number;
+        const char *behavior;
+    } contexts[LAYERS_MAX];
+};
+
+/* Sets the options from the command's `middleware`. They point into `layers`. */
+void middleware_of(rukun_run_opts *opts, struct layers *layers,
+                   const struct command *command);
+/* The digits of the middleware that the calling thread is in. */
+const char *middleware_scope(void);
+
 /* callbacks.c: handles `cancel`, `resume` and `stop`. */
 void callback_control(struct command *command, json_t *message);
 #endif

@@ -12,7 +12,7 @@ LACKS = {
     "handler_timeout": "C cannot abandon a function that runs in the caller's thread",
     "worker_slots": "a slot is the caller's thread, which waits for its own ack",
     "suspect_probe": "a pool always polls for all of its idle threads",
-    "wait_for": "librukun has no wait_for",
+    "skipping_middleware": "the handler runs unless `before` fails or settles the job",
     "timeout_option": "a worker has no option timeout",
     "own_topic": "librukun has no queue handle, so it looks a job up by its ID",
     "zero_options": "0 in an option struct means unset",

@@ -38,12 +38,16 @@ json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
     }
     size_t size = 0;
     const void *data = rukun_delivery_data(deliveries, index, &size);
-    json_t *job = json_pack("{s:o}", "headers", headers);
+    json_t *job = json_pack("{s:o,s:i,s:I,s:b}", "headers", headers, "priority",
+                            rukun_delivery_priority(deliveries, index), "published_at",
+                            (json_int_t)rukun_delivery_published_at_ms(deliveries, index),
+                            "is_final", rukun_delivery_is_final(deliveries, index));
     const char *texts[][2] = {
         {"id", rukun_delivery_id(deliveries, index)},
         {"message_id", rukun_delivery_message_id(deliveries, index)},
         {"topic", rukun_delivery_topic(deliveries, index)},
         {"tenant", rukun_delivery_tenant(deliveries, index)},
+        {"group", rukun_delivery_group(deliveries, index)},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         if (texts[i][1] != NULL)
@@ -92,6 +96,22 @@ static rukun_status queue_publish(struct command *command)
     return status;
 }
 
+static rukun_status publish_messages(char *ids, struct command *command,
+                                     const rukun_message *messages, size_t count)
+{
+    struct follow_ups all;
+    for (size_t i = 0; i < count; i++) {
+        const struct command own = {.request = json_array_get(field_of(command, "own"), i)};
+        rukun_publish_opts_init(&all.opts[i]);
+        all.opts[i].publish_id = text_of(&own, "id");
+        all.opts[i].priority = (int)number_of(&own, "priority", 0);
+        all.items[i] = (rukun_follow_up){text_of(&own, "topic"), messages[i], &all.opts[i]};
+    }
+    return rukun_queue_publish_messages(
+        command->client, text_of(command, "topic"), all.items, count,
+        !json_is_false(field_of(command, "atomic")), ids, &command->err);
+}
+
 static rukun_status queue_publish_many(struct command *command)
 {
     rukun_message messages[LIST_MAX];
@@ -101,8 +121,10 @@ static rukun_status queue_publish_many(struct command *command)
     for (size_t i = 0; i < count; i++)
         messages[i] = message_of(json_array_get(items, i));
     rukun_status status =
-        rukun_queue_publish_many(command->client, text_of(command, "topic"), messages,
-                                 count, NULL, ids, &command->err);
+        field_of(command, "own") != NULL || field_of(command, "atomic") != NULL
+            ? publish_messages(ids, command, messages, count)
+            : rukun_queue_publish_many(command->client, text_of(command, "topic"), messages,
+                                       count, NULL, ids, &command->err);
     if (status != RUKUN_OK) return status;
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)

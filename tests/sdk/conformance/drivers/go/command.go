@@ -62,6 +62,13 @@ type command struct {
 		Data          value
 	}
 
+	Middleware []string
+	Atomic     *bool
+	Own        []struct {
+		Topic, ID string
+		Priority  int
+	}
+
 	Deaf, Detailed, Quick, Echo bool
 	Crash, Panic, Stopped       bool
 	BadOptions                  bool   `json:"bad_options"`

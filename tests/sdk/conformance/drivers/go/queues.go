@@ -23,17 +23,10 @@ var queueHandlers = map[string]handler{
 		id, err := c.queue().Publish(ctx, c.Data.native, options)
 		return fields{"message_id": id}, err
 	},
-	"queue.publish_many": func(ctx context.Context, c *command) (fields, error) {
-		var items []any
-		for _, item := range c.Items {
-			items = append(items, item.native)
-		}
-		ids, err := c.queue().PublishMany(ctx, items)
-		return fields{"message_ids": ids}, err
-	},
-	"queue.take":    take,
-	"queue.consume": consume,
-	"queue.run":     run,
+	"queue.publish_many": publishMany,
+	"queue.take":         take,
+	"queue.consume":      consume,
+	"queue.run":          run,
 	"job.ack": func(ctx context.Context, c *command) (fields, error) {
 		return nil, c.job().Ack(ctx, c.ackOptions())
 	},
@@ -103,6 +96,29 @@ var queueHandlers = map[string]handler{
 	},
 }
 
+func publishMany(ctx context.Context, c *command) (_ fields, err error) {
+	var items []any
+	var messages []rukun.Message
+	for i, item := range c.Items {
+		message := rukun.Message{Data: item.native}
+		if c.Own != nil {
+			own := c.Own[i]
+			message.Topic, message.Options = own.Topic, rukun.PublishOptions{ID: own.ID, Priority: own.Priority}
+		}
+		items, messages = append(items, item.native), append(messages, message)
+	}
+	var ids []string
+	switch {
+	case c.Atomic != nil && !*c.Atomic:
+		ids, err = c.queue().PublishAll(ctx, messages)
+	case c.Own != nil:
+		ids, err = c.queue().PublishMessages(ctx, messages)
+	default:
+		ids, err = c.queue().PublishMany(ctx, items)
+	}
+	return fields{"message_ids": ids}, err
+}
+
 func take(ctx context.Context, c *command) (fields, error) {
 	options := rukun.TakeOptions{
 		Wait: rukun.Forever, Max: c.Max, Visibility: c.VisibilityMs.duration(), Keepalive: c.Keepalive}
@@ -134,6 +150,9 @@ func run(ctx context.Context, c *command) (fields, error) {
 	options := rukun.WorkerOptions{Concurrency: c.Concurrency, Visibility: c.VisibilityMs.duration(),
 		Timeout: c.TimeoutMs.duration(), MaxHungHandlers: c.HungHandlersMax,
 		ShutdownTimeout: c.ShutdownMs.duration()}
+	for number, behavior := range c.Middleware {
+		options.Middleware = append(options.Middleware, c.layer(number, behavior))
+	}
 	if c.TimeoutMs == -1 {
 		options.Timeout = rukun.Forever
 	}
@@ -174,7 +193,9 @@ func (c *command) handle(ctx context.Context, job *rukun.Job) error {
 	if c.TimeoutMs != 0 || c.Deaf {
 		waiting = context.Background()
 	}
-	message, err := c.awaitResume(waiting, job.ID, keep(job))
+	event := keep(job)
+	event["scope"] = scopeOf(ctx)
+	message, err := c.awaitResume(waiting, job.ID, event)
 	switch {
 	case err != nil:
 		return err
@@ -240,7 +261,8 @@ func statusFields(status api.QueueJobResponse, err error) (fields, error) {
 func keep(job *rukun.Job) fields {
 	jobs.put(job.ID, job)
 	return fields{"id": job.ID, "message_id": job.MessageID, "attempt": job.Attempt, "failures": job.Failures,
-		"data": valueFields(job.Data), "topic": job.Topic, "headers": job.Headers, "tenant": job.Tenant}
+		"data": valueFields(job.Data), "topic": job.Topic, "headers": job.Headers, "tenant": job.Tenant,
+		"group": job.Group, "priority": job.Priority, "published_at": job.PublishedAt.UnixMilli(), "is_final": job.IsFinal}
 }
 
 func (c *command) queue() *rukun.Queue { return c.client().Queue(c.Topic) }

@@ -69,7 +69,8 @@ function common.received(job)
     jobs[job.id] = job
     return { id = job.id, message_id = job.message_id, attempt = job.attempt, topic = job.topic,
              data = encode(job.data), headers = job.headers, tenant = job.tenant,
-             failures = job.failures }
+             failures = job.failures, group = job.group, priority = job.priority,
+             published_at = job.published_at, is_final = job.is_final }
 end
 
 operations["queue.publish"] = function(command)

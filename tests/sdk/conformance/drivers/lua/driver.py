@@ -9,7 +9,6 @@ PROTOCOL = "rpc"
 LACKS = {
     "lasting_run": "queue:run returns every error of a poll that is not temporary",
     "fill_timeout": "a cached function has no option timeout",
-    "wait_for": "the Lua SDK has no wait_for",
     "consume_batches": "the loop takes one job at a time",
     "uint64": "Lua integers are signed",
     "worker_concurrency": "Lua has no threads, so queue:run handles one job at a time",

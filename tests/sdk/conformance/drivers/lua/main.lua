@@ -115,7 +115,12 @@ end
 operations["queue.publish_many"] = function(command)
     local items, raw = {}, nil
     for i, item in ipairs(command.items) do items[i], raw = decode(item) end
-    return { message_ids = check(common.queue_of(command):publish_many(items, { raw = raw })) }
+    local queue, atomic = common.queue_of(command), command.atomic
+    if not command.own then
+        return { message_ids = check(queue:publish_many(items, { raw = raw, atomic = atomic })) }
+    end
+    for i, own in ipairs(command.own) do own.data, own.raw = decode(command.items[i]) end
+    return { message_ids = check(queue:publish_messages(command.own, { atomic = atomic })) }
 end
 
 operations["queue.consume"] = function(command)
@@ -137,6 +142,32 @@ end
 
 local function log_error(problem)
     io.stderr:write("on_error: callback ", tostring(problem), "\n")
+end
+
+local scopes = {} -- by coroutine
+
+local function middleware_of(command)
+    local layers = {}
+    for i, behavior in ipairs(command.middleware) do
+        local number = i - 1
+        local failure = "middleware " .. number .. " failed"
+        layers[i] = function(job, proceed)
+            protocol.send_event(command, { enters = number })
+            if behavior == "fail_before" then error(failure) end
+            if behavior == "ack_before" then return job:ack() end
+            if behavior == "skip" then return true end
+            local outer = scopes[coroutine.running()]
+            scopes[coroutine.running()] = (outer or "") .. number
+            local ok, problem = proceed()
+            scopes[coroutine.running()] = outer
+            protocol.send_event(command, { leaves = number, failed = not ok })
+            if behavior == "fail_after" then return nil, failure end
+            if behavior == "ack_after" then return job:ack() end
+            if behavior == "swallow" then return true end
+            return ok, problem
+        end
+    end
+    return layers
 end
 
 -- Stands for the hook of a debugger or a coverage tool, which a handler's timeout must restore.
@@ -168,7 +199,9 @@ operations["queue.run"] = function(command)
             job:ack(job.data)
             return not command.is_stopped
         end
-        local resume = call_harness(command, common.received(job))
+        local event = common.received(job)
+        event.scope = scopes[coroutine.running()]
+        local resume = call_harness(command, event)
         local busy_until = os.clock() + seconds(resume.busy_ms, 0)
         repeat until os.clock() >= busy_until
         if resume.wait_for then wait_for_job(command, job, resume.wait_for) end
@@ -177,6 +210,11 @@ operations["queue.run"] = function(command)
             for i = 1, own.count do items[i] = require("rukun.json").null end
             local set = job.client:queue(resume.wait_for_set.topic):jobset(own.name)
             local info, why = set:submit(items)
+            if not info then return nil, why end
+        end
+        if resume.wait_for_set and resume.wait_for_set.name then
+            local queue_of_set = job.client:queue(resume.wait_for_set.topic)
+            local info, why = job:wait_for(queue_of_set:jobset(resume.wait_for_set.name))
             if not info then return nil, why end
         end
         if resume.fail then return nil, resume.fail end
@@ -192,6 +230,7 @@ operations["queue.run"] = function(command)
         end
         return not command.is_stopped
     end, { visibility = seconds(command.visibility_ms), limit = limit,
+           around = command.middleware and middleware_of(command),
            timeout = command.timeout_ms == -1 and math.huge or seconds(command.timeout_ms),
            on_error = command.on_error and log_error })
     if debug.gethook() ~= own_hook then protocol.fail("driver", "the hook was not restored") end

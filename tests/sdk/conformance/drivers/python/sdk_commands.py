@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import gc
 import inspect
@@ -19,9 +20,11 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import rukun
+import rukun.worker
 
 Fields = dict[str, Any]
 _OUTPUT = threading.Lock()
+SCOPE = contextvars.ContextVar("scope", default="")
 
 
 class CallbackError(Exception):
@@ -131,6 +134,34 @@ def resumed(message: Fields) -> Any:
         messages = map(follow_up, message["publish"])
         return messages if message.get("lazy") else list(messages)
     return decode(message["value"]) if "value" in message else None
+
+
+def layer(command: Fields, number: int, behavior: str, job: Any) -> Any:
+    """The same generator surrounds blocking and async handlers."""
+    write(id=command["id"], event={"enters": number})
+    failure = CallbackError(f"middleware {number} failed")
+    if behavior == "fail_before":
+        raise failure
+    if behavior == "ack_before":
+        job.ack()
+    if behavior == "hang":
+        threading.Event().wait()
+    if behavior in ("ack_before", "skip"):
+        return
+    SCOPE.set(SCOPE.get() + str(number))
+    error = None
+    try:
+        yield
+    except Exception as raised:
+        error = raised
+    write(id=command["id"], event={
+        "leaves": number, "failed": error is not None and not isinstance(error, rukun.Snooze)})
+    if behavior == "fail_after":
+        raise failure
+    if behavior == "ack_after":
+        job.ack()
+    if behavior == "pass" and error is not None:
+        raise error
 
 
 async def done(result: Any) -> Any:
@@ -265,7 +296,9 @@ class Commands:
         self.jobs[job.id] = job
         return {"id": job.id, "message_id": job.message_id, "attempt": job.attempt,
                 "data": encode(job.data), "topic": job.topic, "headers": job.headers,
-                "tenant": job.tenant, "failures": job.failures}
+                "tenant": job.tenant, "failures": job.failures, "scope": SCOPE.get(),
+                "group": job.group, "priority": job.priority, "published_at": job.published_at,
+                "is_final": job.is_final}
 
     async def queue_publish(self, command: Fields) -> Fields:
         queue, data = self.queue(command), decode(command["data"])
@@ -278,8 +311,13 @@ class Commands:
         return {"message_id": published.id, "duplicate": published.duplicate}
 
     async def queue_publish_many(self, command: Fields) -> Fields:
+        items = list(map(decode, command["items"]))
+        if "own" in command:
+            items = [rukun.Message(own.get("topic", command["topic"]), item, id=own.get("id"),
+                                   priority=own.get("priority", 0))
+                     for item, own in zip(items, command["own"])]
         return {"message_ids": await done(
-            self.queue(command).publish_many(map(decode, command["items"])))}
+            self.queue(command).publish_many(iter(items), **options(command, "atomic")))}
 
     async def queue_take(self, command: Fields) -> Fields:
         jobs = await done(self.queue(command).take(**{"wait": None} | options(
@@ -345,6 +383,14 @@ class Commands:
         if command.get("timeout_ms") == -1:
             given["timeout"] = math.inf
         return {"limit": limit and self._limiter(command | limit), **given}
+
+    def worker(self, command: Fields, client: rukun.Client, handle: Callable[[Any], Any]) -> Any:
+        """Only a `Worker` has middleware."""
+        app = rukun.worker.Worker(client, **options(command, "concurrency", "visibility_ms"))
+        app.handler(command["topic"], **options(command, "timeout_ms"))(handle)
+        for number, behavior in enumerate(command["middleware"]):
+            app.around(functools.partial(layer, command, number, behavior))
+        return app
 
     async def queue_cancel(self, command: Fields) -> Fields:
         return {"existed": await done(self.queue(command).cancel(command["message_id"]))}

@@ -91,7 +91,10 @@ class ThreadCommands(Commands):
         stop = self._stops[command["id"]]
         if command.get("stopped"):
             stop.set()
-        self.queue(command).run(handle, stop=stop, **self.run_options(command))
+        if "middleware" in command:
+            self.worker(command, self.client(command), handle).run(stop=stop)
+        else:
+            self.queue(command).run(handle, stop=stop, **self.run_options(command))
         return {"stopped": stop.is_set()}
 
     def defer(self, kind: str, work: Callable[[], Any]) -> Any:

@@ -25,7 +25,8 @@ export interface Command {
   job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
   on_error?: boolean; bad_options?: boolean; stopped?: boolean;
   shutdown_ms?: number; deliveries_max?: number;
-  hung_handlers_max?: number;
+  hung_handlers_max?: number; middleware?: string[];
+  atomic?: boolean; own?: { topic?: string; id?: string; priority?: number }[];
   quick?: boolean; jobset?: string; verify?: boolean; echo?: boolean;
   key_field?: string; key_by_data?: boolean; abort_to?: string; state?: "running";
   every_ms?: number; cron?: string; timezone?: string; prefix: string;

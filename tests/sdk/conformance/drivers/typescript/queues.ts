@@ -2,16 +2,18 @@
 
 import type { api, FollowUp, Job, Limiter, RukunError } from "rukun";
 import { CallbackError, Command, defined, FollowUps, Handlers, lookUp } from "./command";
+import { layer, scope } from "./middleware";
 import { decode, encode, Value } from "./values";
 
 const jobs = new Map<string, Job>();
 
 /** Registers a job for later commands and describes it. */
 function keep(job: Job): object {
-  const { id, attempt, failures, topic, headers, tenant, messageId, data } = job;
+  const { id, attempt, failures, topic, headers, tenant, messageId, data, group, priority } = job;
   jobs.set(id, job);
   return {
     id, attempt, failures, topic, headers, tenant, message_id: messageId, data: encode(data),
+    group, priority, published_at: job.publishedAt, is_final: job.isFinal,
   };
 }
 
@@ -41,8 +43,13 @@ export const queueHandlers: Handlers = {
     return { message_id: id, duplicate };
   },
 
-  async "queue.publish_many"({ topic, items }, { client, signal }) {
-    return { message_ids: await client.queue(topic).publishMany(items.map(decode), { signal }) };
+  async "queue.publish_many"({ topic, items, own, atomic }, { client, signal }) {
+    const [queue, data] = [client.queue(topic), items.map(decode)];
+    const messages = own?.map((options, i) => ({ ...options, data: data[i] }));
+    return {
+      message_ids: await (messages ? queue.publishMessages(messages, { signal, atomic })
+        : queue.publishMany(data, { signal, atomic })),
+    };
   },
 
   async "queue.take"({ topic, topics, max, keepalive, ...c }, { client, signal }) {
@@ -68,7 +75,8 @@ export const queueHandlers: Handlers = {
       if (c.quick) return undefined;
       if (c.echo) return job.ack({ result: job.data });
       const { snooze_ms: snoozeMs, publish, lazy, on_full: onFull, wait_for: other,
-        wait_for_set: set, crash, deferred, unawaited } = await task.untilResumed(keep(job), job.id);
+        wait_for_set: set, crash, deferred, unawaited } =
+        await task.untilResumed({ ...keep(job), scope: scope.getStore() }, job.id);
       const later = (): Promise<unknown> => task.untilResumed(keep(job), job.id);
       if (deferred === "promises") return [later()];
       if (deferred === "iterator") return (function* () { yield later(); })();
@@ -111,9 +119,11 @@ export const queueHandlers: Handlers = {
       signal: c.stopped ? AbortSignal.abort() : task.signal,
       onError: c.on_error ? logError : undefined,
     };
-    const { unfinished } = await (c.deliveries_max === undefined ? consumer.run(handle, options)
-      : task.client.worker().handle(c.topic, handle, { deliveriesMax: c.deliveries_max })
-        .run(options));
+    const worker = task.client.worker();
+    c.middleware?.forEach((behavior, number) => worker.use(layer(task, number, behavior)));
+    const { unfinished } = await (c.deliveries_max === undefined && !c.middleware ?
+      consumer.run(handle, options)
+      : worker.handle(c.topic, handle, { deliveriesMax: c.deliveries_max }).run(options));
     return { unfinished: unfinished > 0 };
   },
 
