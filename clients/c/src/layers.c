@@ -219,6 +219,7 @@ static void destroy(struct rukun_client *client)
     rk_buf_fini(&client->locks->told.after);
     rk_fills_fini(client);
     rk_workers_fini(client->workers);
+    rk_set_names_free(&client->unowned_sets);
     rk_keepalives_fini(client->keepalives);
     rk_calls_fini(client->calls);
     rk_free(client->transport->token.file);
@@ -275,6 +276,7 @@ struct rukun_client *rk_client_new(void)
     rk_unreceived_init(&all->unreceived);
     rk_workers_init(&all->workers);
     rk_list_init(&client->awaited);
+    rk_list_init(&client->unowned_sets);
     rk_list_init(&all->fills.abandoned);
     rk_list_init(&all->near.all);
     rk_holds_init(&all->locks.holds);

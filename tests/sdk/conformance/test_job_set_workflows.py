@@ -150,7 +150,7 @@ def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: boo
         sdk.wait_for_stats(key["topic"], delayed=1)
         worker.control("stop")
         worker.result()
-        worker = client.start("queue.run", topic=key["topic"], concurrency=1)
+        worker = sdk.connect().start("queue.run", topic=key["topic"], concurrency=1)
         run("parent", wait_for_set=key)
         sdk.wait_for_stats(key["topic"], delayed=1)
         child.do("job.ack")

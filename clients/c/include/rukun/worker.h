@@ -69,6 +69,9 @@ typedef struct rukun_run_opts {
     int order;                          /* of `topics`: a rukun_topic_order */
     const rukun_middleware *middleware; /* the first is outermost */
     size_t middleware_count;            /* up to 64 */
+    /* 0, or the run time after which a handler has failed. The worker cannot stop it, but
+     * no longer keeps its job alive, so another worker gets the retry. */
+    uint64_t timeout_ms;
 } rukun_run_opts;
 
 static inline void rukun_run_opts_init(rukun_run_opts *opts)
@@ -78,6 +81,7 @@ static inline void rukun_run_opts_init(rukun_run_opts *opts)
         {"order", offsetof(rukun_run_opts, order)},
         {"middleware", offsetof(rukun_run_opts, middleware)},
         {"middleware_count", offsetof(rukun_run_opts, middleware_count)},
+        {"timeout_ms", offsetof(rukun_run_opts, timeout_ms)},
         {NULL, 0},
     };
     if (opts == NULL) return;
@@ -127,7 +131,8 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_wait_for(rukun_work *work,
                                                             struct rukun_jobset_info *info,
                                                             rukun_error *err);
 /* RUKUN_OK unless the job is lost or cancelled; see rukun_keepalive_check. No I/O.
- * RUKUN_ECANCELLED: the time limit of a drain has expired. */
+ * RUKUN_ECANCELLED: the time limit of a drain has expired. RUKUN_ESTALE also follows the
+ * handler's timeout. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_check(const rukun_work *work,
                                                          rukun_error *err);
 

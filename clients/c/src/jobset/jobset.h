@@ -18,6 +18,33 @@ void rk_set_request(struct rk_request *out, enum rk_op op, const char *topic,
 enum rk_status rk_set_call(struct rk_set_state *out, rukun_client *client,
                            struct rk_request *request, rukun_error *err);
 
+/* handler_sets.c */
+enum { RK_UNOWNED_SETS_MAX = 256 };
+
+/* An item of rk_handler.sets or rukun_client.unowned_sets. */
+struct rk_set_name {
+    struct rk_list link;
+    const char *name;
+    char topic[];
+};
+
+/* One run of a job's handler. */
+struct rk_handler {
+    const char *message_id;
+    struct rk_list sets; /* that it has submitted or waited for */
+};
+
+/* Marks the handler that the calling thread runs, or none. Returns the former mark. */
+struct rk_handler *rk_handler_mark(struct rk_handler *handler);
+/* NULL outside a handler. */
+struct rk_handler *rk_handler_current(void);
+/* Adds the set to those of the current handler, or else to the client's unowned ones. */
+void rk_set_note_submit(struct rukun_client *client, const char *topic, const char *name);
+/* A name is listed once. False: out of memory. */
+bool rk_set_names_add(struct rk_list *names, const char *topic, const char *name);
+void rk_set_names_remove(struct rk_list *names, const char *topic, const char *name);
+void rk_set_names_free(struct rk_list *names);
+
 /* keys.c: all SDKs compute the same; see docs/internals/sdk-formats.md. */
 /* Fills out[0] to out[count - 1] with the keys of key_by_data, which are in the arena. */
 enum rk_status rk_keys_by_data(struct rk_slice *out, const rukun_message *jobs,

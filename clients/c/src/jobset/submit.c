@@ -11,7 +11,6 @@
 
 #include "base/crc32c.h"
 #include "shared/options.h"
-#include "worker/worker.h"
 
 enum {
     REQUEST_SIZE = 512 << 10,
@@ -86,8 +85,8 @@ static enum rk_status keys_fill(struct submission *u)
 
 static enum rk_status hashes_fill(struct submission *u)
 {
-    const struct rk_work *work = rk_handler_work();
-    const char *job = work != NULL ? work->shown.message_id : NULL;
+    const struct rk_handler *handler = rk_handler_current();
+    const char *job = handler != NULL ? handler->message_id : NULL;
     if (job == NULL || strstr(u->name, job) == NULL) return RK_OK;
     struct rk_slice *hashes = rk_arena_calloc(&u->arena, u->count + 1, sizeof(*hashes));
     if (hashes == NULL) return rk_error_set(u->err, RK_ENOMEM, "out of memory");
@@ -350,7 +349,7 @@ rukun_status rukun_jobset_submit(rukun_client *client, const char *topic, const 
     if (status == RK_OK && !is_repeat) status = add_missing(&u);
     if (status == RK_OK && !is_repeat) status = seal(&u);
     if (status != RK_OK && (u.is_created || u.has_added)) rk_error_set_unknown(err);
-    if (status == RK_OK) rk_nesting_note_submit(client, topic, name);
+    if (status == RK_OK) rk_set_note_submit(client, topic, name);
     u.set.info.created = u.is_created;
     if (status == RK_OK && info != NULL) *info = u.set.info;
     return (rukun_status)status;

@@ -60,7 +60,8 @@ struct rukun_client {
     bool is_closing;
     bool is_closed;
     uint64_t interrupts;
-    struct rk_list awaited; /* see jobs/awaited.c */
+    struct rk_list awaited;      /* see jobs/awaited.c */
+    struct rk_list unowned_sets; /* submitted outside any handler; oldest first */
 
     /* (io) */
     struct event_base *base;

@@ -7,8 +7,6 @@
 
 enum { CLOSE_CHECK_MS = 200 };
 
-static _Thread_local struct rk_work *handler_job; /* NULL outside a handler */
-
 void rk_workers_init(struct rk_workers *workers)
 {
     workers->pid = getpid();
@@ -18,27 +16,13 @@ void rk_workers_init(struct rk_workers *workers)
     atomic_init(&workers->waker_check_ms, UINT64_MAX);
     rk_list_init(&workers->pools);
     rk_list_init(&workers->waiters);
-    rk_list_init(&workers->unowned_sets);
     rk_list_init(&workers->works);
 }
 
 void rk_workers_fini(struct rk_workers *workers)
 {
     rk_waker_fini(workers);
-    rk_set_names_free(&workers->unowned_sets);
     pthread_cond_destroy(&workers->changed);
-}
-
-struct rk_work *rk_handler_mark(struct rk_work *work)
-{
-    struct rk_work *before = handler_job;
-    handler_job = work;
-    return before;
-}
-
-struct rk_work *rk_handler_work(void)
-{
-    return handler_job;
 }
 
 void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request)
@@ -47,7 +31,7 @@ void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request)
         request->op == RK_OP_LOCK_ACQUIRE &&
         rk_slice_has_prefix(request->resource, RK_SLICE_LITERAL(RK_ELECTION_PREFIX));
     call->is_drainable =
-        handler_job == NULL && (is_campaign || request->op == RK_OP_QUEUE_CONSUME);
+        rk_handler_current() == NULL && (is_campaign || request->op == RK_OP_QUEUE_CONSUME);
 }
 
 /* The object of a call that has failed can be reused to undo it, which must continue. */

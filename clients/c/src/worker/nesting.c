@@ -9,88 +9,17 @@
 #include <time.h>
 
 #include "base/alloc.h"
-#include "jobset/jobset.h"
 
 enum {
     SNOOZE_MIN_MS = 20000,
     SNOOZE_MAX_MS = 300000,
     SNOOZE_SHARE = 4, /* of the set's age */
-    UNOWNED_MAX = 256,
     RELEASE_TTL_MS = 100,
     RELEASE_DEADLINE_MS = 2000,
 };
 
-/* An item of rk_work.sets or rk_workers.unowned_sets. */
-struct set_name {
-    struct rk_list link;
-    const char *name;
-    char topic[];
-};
-
-void rk_set_names_free(struct rk_list *names)
-{
-    rk_list_each_safe (at, names) {
-        rk_list_remove(at);
-        rk_free(RK_CONTAINER(at, struct set_name, link));
-    }
-}
-
-static struct set_name *names_find(struct rk_list *names, const char *topic,
-                                   const char *name)
-{
-    rk_list_each (at, names) {
-        struct set_name *set = RK_CONTAINER(at, struct set_name, link);
-        if (strcmp(set->topic, topic) == 0 && strcmp(set->name, name) == 0) return set;
-    }
-    return NULL;
-}
-
-static void names_remove(struct rk_list *names, const char *topic, const char *name)
-{
-    struct set_name *set = names_find(names, topic, name);
-    if (set != NULL) rk_list_remove(&set->link);
-    rk_free(set);
-}
-
-/* False: out of memory. */
-static bool names_add(struct rk_list *names, const char *topic, const char *name)
-{
-    if (names_find(names, topic, name) != NULL) return true;
-    size_t topic_size = strlen(topic) + 1, name_size = strlen(name) + 1;
-    struct set_name *set = rk_calloc(1, sizeof(*set) + topic_size + name_size);
-    if (set == NULL) return false;
-    memcpy(set->topic, topic, topic_size);
-    set->name = memcpy(set->topic + topic_size, name, name_size);
-    rk_list_push_back(names, &set->link);
-    return true;
-}
-
-/* Without memory, the set only lacks its protection. */
-void rk_nesting_note_submit(struct rukun_client *client, const char *topic,
-                            const char *name)
-{
-    struct rk_work *work = rk_handler_work();
-    if (work != NULL) {
-        (void)names_add(&work->sets, topic, name);
-        return;
-    }
-    struct rk_list *unowned = &client->workers->unowned_sets;
-    pthread_mutex_lock(&client->lock);
-    names_remove(unowned, topic, name);
-    (void)names_add(unowned, topic, name);
-    size_t count = 0;
-    rk_list_each (at, unowned)
-        count++;
-    for (; count > UNOWNED_MAX; count--) {
-        const struct set_name *oldest =
-            RK_CONTAINER(rk_list_first(unowned), struct set_name, link);
-        names_remove(unowned, oldest->topic, oldest->name);
-    }
-    pthread_mutex_unlock(&client->lock);
-}
-
 /* ttl_ms: 0 for the default. A set that is gone is no error. */
-static enum rk_status retain(rukun_client *client, const struct set_name *set,
+static enum rk_status retain(rukun_client *client, const struct rk_set_name *set,
                              const char *owner, uint64_t ttl_ms, rukun_error *err)
 {
     struct rk_request request;
@@ -113,7 +42,7 @@ static void warn_once(const struct rk_work *work, atomic_bool *has_warned, const
     rk_runner_report(work->runner, NULL, &notice);
 }
 
-static enum rk_status protect(const struct rk_work *work, const struct set_name *set,
+static enum rk_status protect(const struct rk_work *work, const struct rk_set_name *set,
                               const char *owner, rukun_error *err)
 {
     rukun_client *client = work->shown.client;
@@ -129,24 +58,24 @@ static enum rk_status protect(const struct rk_work *work, const struct set_name 
 static enum rk_status protect_all(struct rk_work *work, rukun_error *err)
 {
     rukun_client *client = work->shown.client;
-    struct rk_list *unowned = &client->workers->unowned_sets;
+    struct rk_list *unowned = &client->unowned_sets;
     enum rk_status status = RK_OK;
-    rk_list_each (at, &work->sets)
+    rk_list_each (at, &work->handler.sets)
         if (status == RK_OK)
-            status = protect(work, RK_CONTAINER(at, struct set_name, link),
+            status = protect(work, RK_CONTAINER(at, struct rk_set_name, link),
                              work->shown.message_id, err);
-    for (int i = 0; status == RK_OK && i < UNOWNED_MAX; i++) {
+    for (int i = 0; status == RK_OK && i < RK_UNOWNED_SETS_MAX; i++) {
         pthread_mutex_lock(&client->lock);
         struct rk_list *first = rk_list_is_empty(unowned) ? NULL : rk_list_first(unowned);
         if (first != NULL) rk_list_remove(first);
         pthread_mutex_unlock(&client->lock);
         if (first == NULL) break;
-        struct set_name *set = RK_CONTAINER(first, struct set_name, link);
+        struct rk_set_name *set = RK_CONTAINER(first, struct rk_set_name, link);
         RK_GUARD(guard, rk_free, set);
         status = protect(work, set, "*", err);
         if (status == RK_OK) continue;
         pthread_mutex_lock(&client->lock);
-        (void)names_add(unowned, set->topic, set->name);
+        (void)rk_set_names_add(unowned, set->topic, set->name);
         pthread_mutex_unlock(&client->lock);
     }
     return status;
@@ -156,8 +85,8 @@ void rk_nesting_release(struct rk_work *work)
 {
     rukun_retry retry = rukun_retry_use(RUKUN_RETRY_UNTIL_DEADLINE);
     uint64_t deadline_ms = rukun_deadline_use(RELEASE_DEADLINE_MS);
-    rk_list_each (at, &work->sets)
-        if (retain(work->shown.client, RK_CONTAINER(at, struct set_name, link),
+    rk_list_each (at, &work->handler.sets)
+        if (retain(work->shown.client, RK_CONTAINER(at, struct rk_set_name, link),
                    work->shown.message_id, RELEASE_TTL_MS, NULL) != RK_OK)
             break;
     (void)rukun_deadline_use(deadline_ms);
@@ -264,11 +193,11 @@ rukun_status rukun_work_wait_for(rukun_work *shown, const char *topic, const cha
     rk_set_request(&request, RK_OP_JOBSET_INFO, topic, name);
     enum rk_status status = rk_set_call(&set, client, &request, err);
     if (status != RK_OK) return (rukun_status)status;
-    if (!names_add(&work->sets, topic, name))
+    if (!rk_set_names_add(&work->handler.sets, topic, name))
         return (rukun_status)rk_error_set(err, RK_ENOMEM, "out of memory");
     work->has_waited = true;
     pthread_mutex_lock(&client->lock);
-    names_remove(&client->workers->unowned_sets, topic, name);
+    rk_set_names_remove(&client->unowned_sets, topic, name);
     pthread_mutex_unlock(&client->lock);
     if (info != NULL) *info = set.info;
     if (set.info.has_ended) return RUKUN_OK;

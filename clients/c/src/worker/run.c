@@ -64,7 +64,8 @@ static enum rk_status run(struct rk_runner *runner, rukun_handler handler,
         if (wait_ms == 0 && rk_gate_enter(runner, work)) {
             rukun_error failure;
             rukun_error_init(&failure);
-            struct rk_work *outer_job = rk_handler_mark(work);
+            struct rk_handler *outer_job = rk_handler_mark(&work->handler);
+            rk_work_start_timeout(work);
             rk_cancel_restore(runner->cancel_state);
             status = (enum rk_status)rk_middleware_call(runner, handler, work, &failure);
             runner->cancel_state = rk_cancel_disable();
@@ -120,7 +121,7 @@ struct caller {
     struct rk_runner *runner;
     rukun_retry retry;
     uint64_t deadline_ms;
-    struct rk_work *job; /* see rk_handler_mark */
+    struct rk_handler *job; /* see rk_handler_mark */
 };
 
 static void run_end(void *context)
@@ -140,7 +141,7 @@ static enum rk_status run_in_pool(struct rk_runner *runner, rukun_handler handle
                                   struct rate *rate, rukun_error *err)
 {
     struct caller caller = {runner, rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED),
-                            rukun_deadline_use(0), rk_handler_work()};
+                            rukun_deadline_use(0), rk_handler_current()};
     rukun_error own;
     rukun_error_init(&own);
     rk_client_retain(runner->client);

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "jobset/jobset.h"
 
 enum {
     CHECK_MIN_MS = 50,
@@ -30,8 +29,9 @@ struct waiter {
 
 static const char *text_append(char **end, const char *text)
 {
-    const char *copy = *end;
-    *end = stpcpy(*end, text) + 1;
+    size_t size = strlen(text) + 1;
+    const char *copy = memcpy(*end, text, size);
+    *end += size;
     return copy;
 }
 

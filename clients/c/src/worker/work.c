@@ -18,7 +18,7 @@ struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, s
     struct rk_work *work = rk_calloc(1, sizeof(*work));
     if (work == NULL) return NULL;
     rk_list_init(&work->link);
-    rk_list_init(&work->sets);
+    rk_list_init(&work->handler.sets);
     work->shown =
         (rukun_work){.client = client,
                      .id = rukun_delivery_id(deliveries, index),
@@ -26,6 +26,7 @@ struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, s
                      .message = {data, size, rukun_delivery_encoding(deliveries, index)},
                      .deliveries = deliveries,
                      .index = index};
+    work->handler.message_id = work->shown.message_id;
     work->keepalive = rukun_delivery_keepalive(deliveries, index);
     work->batch = batch;
     batch->references++;
@@ -53,7 +54,7 @@ void rk_work_free(struct rk_work *work)
     discard_pending_ack(work);
     rukun_keepalive_free(work->keepalive);
     rk_buf_fini(&work->late_progress);
-    rk_set_names_free(&work->sets);
+    rk_set_names_free(&work->handler.sets);
     rk_work_batch_release(work->batch);
     rk_free(work);
 }
@@ -147,6 +148,34 @@ bool rk_work_postpone(const struct rk_runner *runner, struct rk_work *work,
     return false;
 }
 
+/* --- the handler's timeout */
+
+void rk_work_start_timeout(struct rk_work *work)
+{
+    uint64_t timeout_ms = work->runner->opts.timeout_ms;
+    if (timeout_ms == 0) return;
+    uint64_t now = rk_now_ms();
+    work->timeout_at_ms = now + rk_sooner(timeout_ms, UINT64_MAX - now);
+    rukun_keepalive_stop_after(work->keepalive, timeout_ms);
+}
+
+static enum rk_status timeout_check(const struct rk_work *work, rukun_error *err)
+{
+    if (work->timeout_at_ms == 0 || rk_now_ms() < work->timeout_at_ms) return RK_OK;
+    return rk_error_set(err, RK_ESTALE, "the handler exceeded its timeout of %llu ms",
+                        (unsigned long long)work->runner->opts.timeout_ms);
+}
+
+/* The time that settling takes is no failure of the handler. Fails if it is too late. */
+static enum rk_status timeout_stop(struct rk_work *work, rukun_error *err)
+{
+    enum rk_status status = timeout_check(work, err);
+    if (status != RK_OK || work->timeout_at_ms == 0) return status;
+    work->timeout_at_ms = 0;
+    rukun_keepalive_stop_after(work->keepalive, UINT64_MAX);
+    return RK_OK;
+}
+
 /* --- progress */
 
 static void report_dropped_progress(const struct rk_runner *runner)
@@ -209,7 +238,8 @@ rukun_status rukun_work_check(const rukun_work *shown, rukun_error *err)
 {
     if (shown == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "work is NULL");
     const struct rk_work *work = (const struct rk_work *)shown;
-    rukun_status status = rukun_keepalive_check(work->keepalive, err);
+    rukun_status status = (rukun_status)timeout_check(work, err);
+    if (status == RUKUN_OK) status = rukun_keepalive_check(work->keepalive, err);
     if (status != RUKUN_OK) return status;
     pthread_mutex_lock(&shown->client->lock);
     bool is_overdue = work->is_overdue;
@@ -258,6 +288,7 @@ rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
     if (shown == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "work is NULL");
     struct rk_work *work = (struct rk_work *)shown;
     rukun_client *client = shown->client;
+    if (timeout_stop(work, err) != RK_OK) return RUKUN_ESTALE;
     /* If a fallback counted, each rejected job would wait for another deadline. */
     bool is_progress = work->pending_ack == NULL || count != 0, is_unknown = false;
     discard_pending_ack(work);
@@ -282,6 +313,7 @@ rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
         if (is_progress) note_progress(client);
         return RUKUN_OK;
     }
+    rk_work_start_timeout(work); /* the handler needs time to react */
     if (is_unknown) rk_error_set_unknown(own);
     rk_error_copy(err, own);
     pthread_mutex_lock(&client->lock);
@@ -337,11 +369,22 @@ static enum rk_status resume_ack(const struct rk_runner *runner, struct rk_work 
     return status;
 }
 
+/* Returns the handler's status, or its timeout. A job that it has settled stays so. */
+static enum rk_status timeout_end(struct rk_work *work, enum rk_status status,
+                                  rukun_error *err)
+{
+    pthread_mutex_lock(&work->shown.client->lock);
+    bool is_settled = work->is_settled;
+    pthread_mutex_unlock(&work->shown.client->lock);
+    return is_settled || timeout_stop(work, err) == RK_OK ? status : RK_ESTALE;
+}
+
 void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_status status,
                     rukun_error *err)
 {
     struct rukun_client *client = runner->client;
     if (work->is_waiting && status == RK_ECANCELLED) status = RK_OK;
+    if (work->timeout_at_ms != 0) status = timeout_end(work, status, err);
     bool keeps_ack = work->pending_ack != NULL && (status == RK_OK || status == RK_EFULL);
     pthread_mutex_lock(&client->lock);
     /* The handler of a requeued job may have stopped early, whatever it returns. */

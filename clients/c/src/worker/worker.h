@@ -9,7 +9,7 @@
 #ifndef RUKUN_WORKER_WORKER_H
 #define RUKUN_WORKER_WORKER_H
 
-#include "jobs/jobs.h"
+#include "jobset/jobset.h"
 
 #include <sys/types.h>
 
@@ -29,11 +29,10 @@ struct rk_workers {
     uint32_t requeue_count; /* of the jobs that were running then, while in flight */
     pthread_cond_t changed;
     struct rk_list pools;
-    struct rk_list waiters;      /* see waker.c */
-    struct rk_list unowned_sets; /* see nesting.c; oldest first */
-    struct rk_list works;        /* those that are admitted, until they are settled */
-    atomic_uint work_count;      /* can be read without the lock */
-    atomic_uint acking_count;    /* of those, how many wait for their plain ack */
+    struct rk_list waiters;   /* see waker.c */
+    struct rk_list works;     /* those that are admitted, until they are settled */
+    atomic_uint work_count;   /* can be read without the lock */
+    atomic_uint acking_count; /* of those, how many wait for their plain ack */
     /* While a suspect is isolated, no pool consumes. */
     const struct rk_work *isolated;
     uint64_t isolation_end_ms;
@@ -67,12 +66,13 @@ struct rk_work {
     char settle_error[256]; /* of the last attempt to settle it, or "" */
     /* Only the handler uses these. */
     const struct rk_runner *runner;
-    uint64_t suspect_started_ms; /* 0: it is no suspect, or has not started */
-    struct rk_call *pending_ack; /* built but not sent; see rukun_work_ack */
-    rukun_error rejection;       /* of the pending ack */
-    struct rk_list sets;         /* that the handler has submitted or waited for */
-    bool has_waited;             /* its ack then releases those sets */
-    bool is_waiting;             /* it is snoozed until a set ends */
+    _Atomic uint64_t timeout_at_ms; /* 0: no timeout is running */
+    uint64_t suspect_started_ms;    /* 0: it is no suspect, or has not started */
+    struct rk_call *pending_ack;    /* built but not sent; see rukun_work_ack */
+    rukun_error rejection;          /* of the pending ack */
+    struct rk_handler handler;
+    bool has_waited; /* its ack then releases the handler's sets */
+    bool is_waiting; /* it is snoozed until a set ends */
     struct rk_buf late_progress;
     uint8_t late_encoding; /* RK_ENCODING_NONE: there is no such report */
 };
@@ -97,10 +97,6 @@ struct rk_runner {
 /* drain.c */
 void rk_workers_init(struct rk_workers *workers);
 void rk_workers_fini(struct rk_workers *workers);
-/* Marks the job whose handler the calling thread runs, or none. Returns the former mark. */
-struct rk_work *rk_handler_mark(struct rk_work *work);
-/* The job whose handler this thread is running, or NULL. */
-struct rk_work *rk_handler_work(void);
 /* (lock) */
 void rk_drain_call_begin(struct rk_call *call, const struct rk_request *request);
 /* (io) Ends the call instead of sending it, if the drain applies to it. */
@@ -133,6 +129,8 @@ void rk_work_note_invalid(struct rukun_client *client, const char *subject,
 /* Frees a job that no thread will finish. It is nacked in the background if it has started,
  * and otherwise requeued. */
 void rk_work_abandon(struct rk_work *work);
+/* Starts the time that the option timeout_ms allows. */
+void rk_work_start_timeout(struct rk_work *work);
 /* Settles the job after its handler has returned this status and error. */
 void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_status status,
                     rukun_error *err);
@@ -148,11 +146,8 @@ rukun_status rk_middleware_call(const struct rk_runner *runner, rukun_handler ha
                                 struct rk_work *work, rukun_error *err);
 
 /* nesting.c */
-void rk_nesting_note_submit(struct rukun_client *client, const char *topic,
-                            const char *name);
 /* Ends the protection of an acked job's sets. After an error, it expires by itself. */
 void rk_nesting_release(struct rk_work *work);
-void rk_set_names_free(struct rk_list *names);
 
 /* waker.c */
 /* (io) */

@@ -134,6 +134,7 @@ static void run_worker(struct command *command)
     rukun_run_opts opts;
     rukun_run_opts_init(&opts);
     opts.visibility_ms = number_of(command, "visibility_ms", 0);
+    opts.timeout_ms = number_of(command, "timeout_ms", 0);
     opts.limiter = text_of(&limit, "name");
     opts.limit = limit.request != NULL ? &rate : NULL;
     const char *topics[LIST_MAX + 1];

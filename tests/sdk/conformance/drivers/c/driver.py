@@ -13,7 +13,6 @@ LACKS = {
     "worker_slots": "a slot is the caller's thread, which waits for its own ack",
     "suspect_probe": "a pool always polls for all of its idle threads",
     "skipping_middleware": "the handler runs unless `before` fails or settles the job",
-    "timeout_option": "a worker has no option timeout",
     "own_topic": "librukun has no queue handle, so it looks a job up by its ID",
     "zero_options": "0 in an option struct means unset",
 }
