@@ -63,6 +63,8 @@ local function pause_after_error(seconds)
     if idle then core.completions_wait(idle, values.milliseconds(seconds, "pause")) end
 end
 
+handlers.pause_after_error = pause_after_error
+
 -- Records a rejection. Returns whether they have continued for a deadline without any progress.
 local function is_stalled(job)
     local stall, now = job.stall, core.clock_now()

@@ -7,7 +7,6 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
-    "lasting_run": "queue:run returns every error of a poll that is not temporary",
     "fill_timeout": "a cached function has no option timeout",
     "consume_batches": "the loop takes one job at a time",
     "uint64": "Lua integers are signed",
@@ -16,7 +15,7 @@ LACKS = {
     "stop_notice": "only SIGTERM stops queue:run from outside, and the driver shares its process",
     "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
-OFFERS = {"memoize", "main_thread"}
+OFFERS = {"memoize", "main_thread", "declarations"}
 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:

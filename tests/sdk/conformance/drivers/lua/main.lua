@@ -193,7 +193,13 @@ operations["queue.run"] = function(command)
     debug.sethook(own_hook, "", 1 << 30)
     let_stop_cancel(queue)
     if limit then let_stop_cancel(limit) end
-    local ok, message, code, details = queue:run(function(job)
+    local function run(handle, options)
+        if not command.deliveries_max then return queue:run(handle, options) end
+        command.is_idle = true -- such a worker gets no job
+        return clients[command.client]:worker()
+            :handle(command.topic, handle, { retries = command.deliveries_max - 1 }):run(options)
+    end
+    local ok, message, code, details = run(function(job)
         if command.quick then return not command.is_stopped end
         if command.echo then
             job:ack(job.data)
