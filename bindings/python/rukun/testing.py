@@ -8,7 +8,9 @@
             ...
 
 The node is a single-node cluster on free ports, with a temporary data directory. It exits with
-the tests, even if their process is killed. `Node` also works without pytest."""
+the tests, even if their process is killed. `Node` also works without pytest.
+
+A test can import this module before it is loaded as a plugin, hence PYTEST_DONT_REWRITE."""
 
 from __future__ import annotations
 

@@ -104,6 +104,8 @@ def test_a_failure_is_an_error_and_a_snooze_is_none(app, topic, traces):
     def handle(job):
         if outcomes:
             raise outcomes.pop(0)
+        with job:  # It is already in the worker's block.
+            pass
 
     app.client.queue(f"{topic}/a").publish(None)
     drain(app)

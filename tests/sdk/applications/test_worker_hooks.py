@@ -148,3 +148,25 @@ def test_an_error_of_the_lifespan_ends_the_run(client, topic, is_async, when, le
     with pytest.raises(ConnectionError):
         drain(app)
     assert client.queue(topic).info()["ready"] == left
+
+
+def test_an_unfinished_handler_is_cancelled_before_the_lifespan_ends(client, topic):
+    events, stop = [], threading.Event()
+
+    def lifespan(_):
+        yield
+        events.append("closed")
+
+    app = Worker(client, lifespan=lifespan, shutdown_timeout=0)
+
+    @app.handler(topic)
+    async def handle(job):
+        stop.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            events.append("cancelled")
+
+    client.queue(topic).publish(None)
+    assert not app.run(stop=stop)
+    assert (events, client.queue(topic).info()["ready"]) == (["cancelled", "closed"], 1)

@@ -238,8 +238,10 @@ class Worker:
                             threads.run()
                 finally:
                     unfinished = [job for job in threads.unfinished() if not job.is_settled]
-                    self._has_unfinished_jobs = dispatcher.has_given_up = bool(unfinished)
+                    self._has_unfinished_jobs = bool(unfinished)
                     _requeue(unfinished)
+                    if unfinished:
+                        dispatcher.give_up()
         return not self._has_unfinished_jobs
 
     def _selected(self, topics: Iterable[str] | None) -> dict[str, Handler]:

@@ -35,8 +35,8 @@ class Dispatcher:
 
     def __init__(self, handlers: dict[str, Handler], functions: Sequence[middleware.Middleware],
                  calls: Calls, loop: Loop):
-        #: The shutdown has requeued the jobs that are still running.
-        self.has_given_up = False
+        self._has_given_up = False
+        self._tasks: set[asyncio.Task[Any]] = set()  # only the loop uses it
         self._handlers = handlers
         self._middleware = tuple(functions)
         self._calls = calls
@@ -54,6 +54,12 @@ class Dispatcher:
         if job._task_result is not None and job._is_open:
             job.ack(job._task_result)
         return result
+
+    def give_up(self) -> None:
+        """Cancels the async handlers whose jobs the shutdown has requeued. They may hold resources
+        that the lifespan is about to close."""
+        self._has_given_up = True
+        self._loop.cancel(self._tasks)
 
     @staticmethod
     def _call(handler: Handler, job: Any) -> Any:
@@ -112,12 +118,14 @@ class Dispatcher:
         job._interrupt = functools.partial(loop.call_soon_threadsafe, task.cancel)
         if job._timeout is not None:  # the loop was blocked
             task.cancel()
+        self._tasks.add(task)
         try:
             return await work()
         except asyncio.CancelledError:
-            if not self.has_given_up:
+            if not self._has_given_up:
                 job.check()
                 raise
             return None
         finally:
             job._interrupt = None
+            self._tasks.remove(task)

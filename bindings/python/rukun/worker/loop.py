@@ -49,6 +49,14 @@ class Loop:
         """Blocks the calling thread until the awaitable is done, and returns its result."""
         return self.result(self.start(awaitable))
 
+    def cancel(self, tasks: set[asyncio.Task[Any]]) -> None:
+        """Waits briefly for their cleanup."""
+        async def cancel_all() -> None:
+            if cancelled := [task for task in tasks if task.cancel()]:
+                await asyncio.wait(cancelled)
+
+        concurrent.futures.wait([self.start(cancel_all())], _CLOSE_SECONDS)
+
     def close(self) -> None:
         """Cancels the remaining tasks."""
         self._loop.call_soon_threadsafe(self._closing.set)
