@@ -41,6 +41,13 @@ def test_instructions_are_compared_with_redis() -> None:
     assert len(re.findall(r"^\| \w+( \| [1-9][0-9,]+){2} \|", text, re.MULTILINE)) == 5, text
 
 
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
+def test_a_typed_job_is_compared_with_an_untyped_one() -> None:
+    text = bench("applications", "--jobs", "10", "--cases", "untyped,dataclass")
+    assert re.search(r"\| dataclass \| [1-9][0-9,]+ \| [0-9.]+ of untyped", text), text
+
+
 def test_rivals_compare_what_is_installed(tmp_path: pathlib.Path) -> None:
     assert (BUILD / "tests" / "bench" / "rival" / "bench_rival").exists()
     text = bench("rivals", "--works", "queue", "--systems", "three,secure,redis,wait",
