@@ -109,13 +109,10 @@ static const struct option consume_options[] = {
 };
 
 static const struct option put_options[] = {
-    OPTION(rukun_put_opts, ttl_ms, UINT64),
-    OPTION(rukun_put_opts, soft_ttl_ms, UINT64),
-    OPTION(rukun_put_opts, if_version, UINT64),
-    OPTION(rukun_put_opts, if_absent, BOOLEAN),
-    OPTION(rukun_put_opts, fence, UINT64),
-    OPTION(rukun_put_opts, fence_name, TEXT),
-    OPTION_END,
+    OPTION(rukun_put_opts, ttl_ms, UINT64),     OPTION(rukun_put_opts, soft_ttl_ms, UINT64),
+    OPTION(rukun_put_opts, if_version, UINT64), OPTION(rukun_put_opts, if_absent, BOOLEAN),
+    OPTION(rukun_put_opts, fence, UINT64),      OPTION(rukun_put_opts, fence_name, TEXT),
+    OPTION(rukun_put_opts, tags, TOPICS),       OPTION_END,
 };
 
 static const struct option near_options[] = {

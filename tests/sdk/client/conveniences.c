@@ -253,6 +253,32 @@ static void test_invalidation(void)
     CHECK(rukun_cache_invalidate(other, "texts", NULL, &count, NULL) == 0 && count == 1);
 }
 
+static void test_batches(void)
+{
+    const char *const keys[] = {"a", "b"}, *const twice[] = {"a", "a"};
+    const char *const tags[] = {"t", "u", NULL};
+    const rukun_message values[] = {rukun_message_json("1"), rukun_message_raw("two")};
+    uint64_t versions[2];
+    rukun_values *found = NULL;
+    rukun_put_opts opts;
+    rukun_put_opts_init(&opts);
+    opts.ttl_ms = 600000;
+    opts.tags = tags;
+    CHECK(rukun_cache_put_many(other, "many", keys, values, 2, &opts, versions, NULL) == 0);
+    CHECK(rukun_cache_get_many(&found, other, "many", keys, 2, NULL) == RUKUN_OK);
+    CHECK(rukun_value_version(rukun_values_at(found, 1)) == versions[1]);
+    CHECK(strcmp(rukun_value_tag(rukun_values_at(found, 1), 1), "u") == 0);
+    CHECK(rukun_value_tag(rukun_values_at(found, 1), 2) == NULL);
+    rukun_values_free(found);
+    CHECK(rukun_cache_put_many(other, "many", NULL, NULL, 0, NULL, NULL, NULL) == RUKUN_OK);
+    CHECK(rukun_cache_put_many(other, "many", twice, values, 2, NULL, NULL, NULL) ==
+          RUKUN_EINVAL);
+    opts.if_absent = 1;
+    CHECK(rukun_cache_put_many(other, "many", keys, values, 2, &opts, versions, NULL) ==
+          RUKUN_EINVAL);
+    CHECK(versions[0] == 0);
+}
+
 static rukun_status load(rukun_filling *filling, void *voided_key, rukun_error *err)
 {
     const rukun_message cart = rukun_message_json("[]");
@@ -295,6 +321,7 @@ int main(int argc, char **argv)
     test_several_topics();
     test_values_end_in_nul();
     test_invalidation();
+    test_batches();
     test_the_version_of_a_filled_value();
     test_a_frozen_node_does_not_prolong_a_drain((pid_t)strtol(argv[2], NULL, 10));
     rukun_client_free(other);

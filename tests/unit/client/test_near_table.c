@@ -96,6 +96,32 @@ static void test_a_prefix_drops_only_its_keys(void **state)
     done(table);
 }
 
+static void test_a_tag_drops_only_its_copies(void **state)
+{
+    (void)state;
+    struct rk_near_table *table = fresh();
+    struct rk_near_mark mark, late;
+    struct rukun_value value = {
+        .tags = {(const uint8_t *)"t\0u", 4}, .version = 5, .until_ms = 1000};
+    (void)look(table, "plain", 0, &mark);
+    put(table, "plain", &mark, 5, 7);
+    (void)look(table, "a", 0, &mark);
+    (void)look(table, "late", 0, &late);
+    rk_near_table_put(table, key_of("a"), &mark, &value, 7);
+    rk_near_table_untag(table, key_of("other"));
+    assert_int_equal(look(table, "a", 0, NULL), 5);
+    uint64_t before = table->board[rk_near_table_place(key_of("a"))];
+    rk_near_table_untag(table, key_of("u"));
+    assert_true(table->board[rk_near_table_place(key_of("a"))] > before);
+    rk_near_table_put(table, key_of("late"), &late, &value, 7);
+    assert_int_equal(look(table, "late", 0, NULL), -1);
+    assert_int_equal(look(table, "plain", 0, NULL), 5);
+    assert_int_equal(look(table, "a", 0, &mark), -1);
+    rk_near_table_put(table, key_of("a"), &mark, &value, 8);
+    assert_int_equal(look(table, "a", 0, NULL), 5);
+    done(table);
+}
+
 static void test_a_read_that_was_overtaken_is_not_kept(void **state)
 {
     (void)state;
@@ -204,6 +230,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_copies_go_when_they_change),
         cmocka_unit_test(test_a_prefix_drops_only_its_keys),
+        cmocka_unit_test(test_a_tag_drops_only_its_copies),
         cmocka_unit_test(test_a_read_that_was_overtaken_is_not_kept),
         cmocka_unit_test(test_a_copy_never_goes_back),
         cmocka_unit_test(test_notes_of_other_keys),

@@ -37,14 +37,19 @@ typedef struct rukun_fill_opts {
      * of failing. It also receives a failure of the filler that the old value covers for,
      * which otherwise goes to stderr. May be NULL. */
     void (*on_error)(void *context, const rukun_error *err);
-    const rukun_member *later; /* reserved for later versions */
+    const rukun_member *later; /* set by _init: what follows, for older libraries */
+    /* As in rukun_put_opts. If one is invalidated while the filler runs, it runs again. */
+    const char *const *tags;
 } rukun_fill_opts;
 
 static inline void rukun_fill_opts_init(rukun_fill_opts *opts)
 {
+    static const rukun_member later[] = {{"tags", offsetof(rukun_fill_opts, tags)},
+                                         {NULL, 0}};
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
+    opts->later = later;
     opts->wait_ms = 30000;
 }
 

@@ -56,7 +56,8 @@ enum rk_status rk_values_take(rukun_values **out, struct rk_call *call,
     for (uint32_t i = 0; i < reply->entry_count && status == RK_OK; i++) {
         struct rk_entry_out *entry = &reply->entries[i];
         if (!entry->found) continue;
-        status = rk_cache_value(call->client, &entry->value, arena);
+        status = rk_tags_join(&values->items[i].tags, entry->tags, arena);
+        if (status == RK_OK) status = rk_cache_value(call->client, &entry->value, arena);
         if (status == RK_OK) status = rk_call_terminate(call, &entry->value.bytes, arena);
         values->items[i].data = entry->value.bytes;
         values->items[i].encoding = (rukun_encoding)entry->value.encoding;

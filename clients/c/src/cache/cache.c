@@ -34,8 +34,8 @@ static void version_require(struct rk_request *request, uint64_t if_version)
     RK_SET(request, IF_VERSION);
 }
 
-static enum rk_status put_opts_take(struct rk_request *request, const rukun_put_opts *given,
-                                    rukun_error *err)
+enum rk_status rk_put_opts_take(struct rk_request *request, struct rk_slice *tag_names,
+                                const rukun_put_opts *given, rukun_error *err)
 {
     rukun_put_opts own, *opts = &own;
     rukun_put_opts_init(opts);
@@ -59,6 +59,21 @@ static enum rk_status put_opts_take(struct rk_request *request, const rukun_put_
         request->fence_name = rk_slice_of_string(opts->fence_name);
         RK_SET(request, FENCE_NAME);
     }
+    return opts->tags != NULL ? rk_tags_take(request, tag_names, opts->tags, err) : RK_OK;
+}
+
+enum rk_status rk_put_value_take(struct rk_value *out, const rukun_message *value,
+                                 rukun_error *err)
+{
+    if (value == NULL || (value->data == NULL && value->size != 0))
+        return rk_error_set(err, RK_EINVAL, "value is NULL");
+    if (value->encoding < RUKUN_JSON || value->encoding > RUKUN_RAW)
+        return rk_error_set(
+            err, RK_ERANGE,
+            "encoding: must be RUKUN_JSON, RUKUN_MSGPACK or RUKUN_RAW, got %d",
+            (int)value->encoding);
+    *out =
+        (struct rk_value){rk_slice_of(value->data, value->size), (uint8_t)value->encoding};
     return RK_OK;
 }
 
@@ -67,19 +82,12 @@ enum rk_status rk_put_call(struct rk_call **out, struct rukun_client *client,
                            const rukun_put_opts *opts, rukun_error *err)
 {
     struct rk_request request;
+    struct rk_slice tag_names[RK_TAGS_MAX];
     enum rk_status status = begin(&request, RK_OP_CACHE_PUT, client, cache, key, err);
+    if (status == RK_OK) status = rk_put_value_take(&request.value, value, err);
     if (status != RK_OK) return status;
-    if (value == NULL || (value->data == NULL && value->size != 0))
-        return rk_error_set(err, RK_EINVAL, "value is NULL");
-    if (value->encoding < RUKUN_JSON || value->encoding > RUKUN_RAW)
-        return rk_error_set(
-            err, RK_ERANGE,
-            "encoding: must be RUKUN_JSON, RUKUN_MSGPACK or RUKUN_RAW, got %d",
-            (int)value->encoding);
-    request.value.bytes = rk_slice_of(value->data, value->size);
-    request.value.encoding = (uint8_t)value->encoding;
     RK_SET(&request, VALUE);
-    if (opts != NULL) status = put_opts_take(&request, opts, err);
+    if (opts != NULL) status = rk_put_opts_take(&request, tag_names, opts, err);
     return status == RK_OK ? rk_call_new(out, client, &request, 0, err) : status;
 }
 
@@ -136,7 +144,8 @@ enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
                              rukun_error *err)
 {
     rukun_value *value = rk_calloc(1, sizeof(*value));
-    if (value == NULL || rk_cache_value(call->client, &reply->value, arena) != RK_OK ||
+    if (value == NULL || rk_tags_join(&value->tags, reply->tags, arena) != RK_OK ||
+        rk_cache_value(call->client, &reply->value, arena) != RK_OK ||
         rk_call_terminate(call, &reply->value.bytes, arena) != RK_OK) {
         rk_free(value);
         return rk_error_set(err, RK_ENOMEM, "out of memory");

@@ -6,6 +6,11 @@
 #include "call/call.h"
 
 /* cache.c */
+/* Sets the fields of a put. tag_names: as for rk_tags_take. */
+enum rk_status rk_put_opts_take(struct rk_request *request, struct rk_slice *tag_names,
+                                const rukun_put_opts *opts, rukun_error *err);
+enum rk_status rk_put_value_take(struct rk_value *out, const rukun_message *value,
+                                 rukun_error *err);
 enum rk_status rk_put_call(struct rk_call **out, struct rukun_client *client,
                            const char *cache, const char *key, const rukun_message *value,
                            const rukun_put_opts *opts, rukun_error *err);
@@ -38,6 +43,15 @@ enum rk_status rk_get_many_call(struct rk_call **out, struct rukun_client *clien
 enum rk_status rk_values_take(rukun_values **out, struct rk_call *call,
                               struct rk_arena *arena, struct rk_reply *reply,
                               rukun_error *err);
+
+/* tags.c */
+/* Sets the request's tags to a list that ends with NULL. `names` has space for RK_TAGS_MAX,
+ * and must outlive the request. RK_ERANGE. */
+enum rk_status rk_tags_take(struct rk_request *request, struct rk_slice *names,
+                            const char *const *tags, rukun_error *err);
+/* Copies the tags of a response into the arena. RK_ENOMEM. */
+enum rk_status rk_tags_join(struct rk_slice *out, struct rk_strings tags,
+                            struct rk_arena *arena);
 
 /* fills.c */
 struct rk_fills { /* (io) */

@@ -238,6 +238,27 @@ static void note_keys(struct rukun_near *near, struct rk_slice keys, uint64_t in
         rk_near_table_change(&near->table, rk_text_of(key), index);
 }
 
+static void note_entries(struct rukun_near *near, struct rk_slice entries, uint64_t index)
+{
+    struct rk_slice entry, name, value;
+    uint32_t count;
+    if (!rk_take_header(&entries, RK_IN_ARRAY, &count)) return;
+    while (entries.size > 0 && rk_take_object(&entries, &entry) &&
+           rk_take_header(&entry, RK_IN_MAP, &count))
+        while (next_field(&entry, &name, &value))
+            if (rk_slice_is_equal(name, RK_SLICE_LITERAL("key")))
+                rk_near_table_change(&near->table, rk_text_of(value), index);
+}
+
+static void note_tags(struct rukun_near *near, struct rk_slice tags)
+{
+    struct rk_slice tag;
+    uint32_t count;
+    if (!rk_take_header(&tags, RK_IN_ARRAY, &count)) return;
+    while (tags.size > 0 && rk_take_object(&tags, &tag))
+        rk_near_table_untag(&near->table, rk_text_of(tag));
+}
+
 /* Up to which index of their group the keys are known from the answer. */
 static uint64_t index_of(const struct rk_call *call, const struct rk_reply *reply)
 {
@@ -260,10 +281,13 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply)
         return;
     struct rk_slice at = rk_buf_slice(&call->fields), name, value;
     struct rk_slice cache = RK_SLICE_LITERAL(DEFAULT_NAME), keys = RK_SLICE_EMPTY;
-    struct rk_slice prefix = RK_SLICE_EMPTY;
+    struct rk_slice prefix = RK_SLICE_EMPTY, entries = RK_SLICE_EMPTY,
+                    tags = RK_SLICE_EMPTY;
     while (next_field(&at, &name, &value)) {
         if (rk_slice_is_equal(name, RK_SLICE_LITERAL("cache"))) cache = rk_text_of(value);
         if (rk_slice_is_equal(name, RK_SLICE_LITERAL("prefix"))) prefix = rk_text_of(value);
+        if (rk_slice_is_equal(name, RK_SLICE_LITERAL("entries"))) entries = value;
+        if (rk_slice_is_equal(name, RK_SLICE_LITERAL("tags"))) tags = value;
         if (rk_slice_is_equal(name, RK_SLICE_LITERAL("key")) ||
             rk_slice_is_equal(name, RK_SLICE_LITERAL("keys")))
             keys = value;
@@ -274,6 +298,10 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply)
         if (!rk_slice_is_equal(cache, rk_slice_of_string(near->cache))) continue;
         if (keys.size > 0)
             note_keys(near, keys, index_of(call, reply));
+        else if (entries.size > 0)
+            note_entries(near, entries, index_of(call, reply));
+        else if (tags.size > 0)
+            note_tags(near, tags);
         else
             rk_near_table_clear(&near->table, prefix);
     }

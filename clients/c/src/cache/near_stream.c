@@ -300,7 +300,8 @@ void rk_near_event(struct rk_link *link, const msgpack_object *event)
     bool is_gap =
         rk_slice_is_equal(rk_unpack_text_at(event, "kind"), RK_SLICE_LITERAL("gap"));
     struct rk_slice cache = rk_unpack_text_at(event, "cache"),
-                    key = rk_unpack_text_at(event, "key");
+                    key = rk_unpack_text_at(event, "key"),
+                    tag = rk_unpack_text_at(event, "tag");
     note_place(client, rk_unpack_text_at(event, "position"), is_gap ? 0 : 1, &group,
                &index);
     pthread_mutex_lock(&client->lock);
@@ -310,6 +311,8 @@ void rk_near_event(struct rk_link *link, const msgpack_object *event)
         if (is_gap || !rk_slice_is_equal(cache, rk_slice_of_string(near->cache))) continue;
         if (key.size > 0)
             rk_near_table_change(&near->table, key, index);
+        else if (tag.size > 0)
+            rk_near_table_untag(&near->table, tag);
         else
             rk_near_table_clear(&near->table, rk_unpack_text_at(event, "prefix"));
     }

@@ -111,6 +111,22 @@ void rk_near_table_fini(struct rk_near_table *table)
     }
 }
 
+static atomic_uint_fast64_t *tag_mark(struct rk_near_table *table, struct rk_slice tag)
+{
+    return &table->tag_marks[rk_hash(tag) % RK_NEAR_TAG_MARKS];
+}
+
+static bool has_invalid_tag(struct rk_near_table *table, const struct rk_near_item *item)
+{
+    struct rk_slice tags = item->value.tags;
+    for (size_t at = 0; at < tags.size;) {
+        struct rk_slice tag = rk_slice_of_string((const char *)tags.data + at);
+        if (atomic_load(tag_mark(table, tag)) > item->tag_clock) return true;
+        at += tag.size + 1;
+    }
+    return false;
+}
+
 bool rk_near_table_find(struct rk_near_table *table, struct rk_slice key, uint64_t now_ms,
                         struct rukun_value **out, struct rk_near_mark *mark)
 {
@@ -118,7 +134,12 @@ bool rk_near_table_find(struct rk_near_table *table, struct rk_slice key, uint64
     struct rk_near_shard *shard = shard_of(table, hash);
     *out = NULL;
     lock(shard);
-    struct rk_near_item *item = *place_of(shard, hash, key);
+    struct rk_near_item **place = place_of(shard, hash, key), *item = *place;
+    if (item != NULL && has_invalid_tag(table, item)) {
+        item_drop(shard, place);
+        shard->dropped++;
+        item = NULL;
+    }
     bool is_hit = item != NULL && now_ms < item->value.until_ms;
     if (is_hit) {
         item->was_used = true;
@@ -129,7 +150,7 @@ bool rk_near_table_find(struct rk_near_table *table, struct rk_slice key, uint64
         }
     } else if (mark != NULL) {
         shard->misses++;
-        *mark = (struct rk_near_mark){hash, shard->number};
+        *mark = (struct rk_near_mark){hash, shard->number, atomic_load(&table->tag_clock)};
     }
     unlock(shard);
     return is_hit;
@@ -140,7 +161,7 @@ struct rk_near_mark rk_near_table_mark(struct rk_near_table *table, struct rk_sl
     uint64_t hash = rk_hash(key);
     struct rk_near_shard *shard = shard_of(table, hash);
     lock(shard);
-    struct rk_near_mark mark = {hash, shard->number};
+    struct rk_near_mark mark = {hash, shard->number, atomic_load(&table->tag_clock)};
     unlock(shard);
     return mark;
 }
@@ -198,14 +219,16 @@ static struct rk_near_item *item_new(struct rk_slice key, uint64_t hash,
                                      const struct rukun_value *value)
 {
     size_t data_size = value != NULL ? value->data.size : 0;
-    struct rk_near_item *item = rk_malloc(sizeof(*item) + key.size + data_size + 1);
+    size_t tags_size = value != NULL ? value->tags.size : 0;
+    struct rk_near_item *item =
+        rk_malloc(sizeof(*item) + key.size + data_size + 1 + tags_size);
     if (item == NULL) return NULL;
     memset(item, 0, sizeof(*item));
     atomic_init(&item->value.references, 1);
     rk_arena_init(&item->value.arena);
     item->hash = hash;
     item->key_size = (uint32_t)key.size;
-    item->size = (uint32_t)(RK_NEAR_ITEM_BYTES + key.size + data_size);
+    item->size = (uint32_t)(RK_NEAR_ITEM_BYTES + key.size + data_size + tags_size);
     item->is_found = value != NULL;
     item->value.until_ms = value != NULL ? value->until_ms : UINT64_MAX;
     memcpy(item->bytes, key.data, key.size);
@@ -213,6 +236,10 @@ static struct rk_near_item *item_new(struct rk_slice key, uint64_t hash,
     if (data_size > 0) memcpy(item->bytes + key.size, value->data.data, data_size);
     item->bytes[key.size + data_size] = '\0';
     item->value.data = rk_slice_of(item->bytes + key.size, data_size);
+    if (tags_size > 0)
+        item->value.tags = rk_slice_of(
+            memcpy(item->bytes + key.size + data_size + 1, value->tags.data, tags_size),
+            tags_size);
     item->value.encoding = value->encoding;
     item->value.version = value->version;
     return item;
@@ -223,11 +250,12 @@ void rk_near_table_put(struct rk_near_table *table, struct rk_slice key,
                        uint64_t index)
 {
     struct rk_near_shard *shard = shard_of(table, mark->hash);
-    size_t size = key.size + (value != NULL ? value->data.size : 0);
+    size_t size = key.size + (value != NULL ? value->data.size + value->tags.size : 0);
     if (size > shard->size_max / 4) return; /* one must not take the place of all others */
     struct rk_near_item *item = item_new(key, mark->hash, value);
     if (item == NULL) return;
     item->index = index;
+    item->tag_clock = mark->tag_clock;
     lock(shard);
     struct rk_near_item **place = place_of(shard, mark->hash, key);
     bool is_kept =
@@ -274,6 +302,12 @@ void rk_near_table_change(struct rk_near_table *table, struct rk_slice key, uint
     unlock(shard);
 }
 
+static void raise_marks(struct rk_near_table *table)
+{
+    for (int i = 1; i < RK_NEAR_BOARD; i++)
+        atomic_fetch_add(&table->board[i], 1);
+}
+
 void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix)
 {
     for (int i = 0; i < RK_NEAR_SHARDS; i++) {
@@ -286,8 +320,13 @@ void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix)
         memset(shard->notes, 0, sizeof(shard->notes));
         unlock(shard);
     }
-    for (int i = 1; i < RK_NEAR_BOARD; i++)
-        atomic_fetch_add(&table->board[i], 1);
+    raise_marks(table);
+}
+
+void rk_near_table_untag(struct rk_near_table *table, struct rk_slice tag)
+{
+    atomic_store(tag_mark(table, tag), atomic_fetch_add(&table->tag_clock, 1) + 1);
+    raise_marks(table);
 }
 
 void rk_near_table_count(struct rk_near_table *table, struct rk_near_counts *out)

@@ -14,6 +14,7 @@
 enum {
     RK_NEAR_SHARDS = 16,
     RK_NEAR_NOTES = 256,
+    RK_NEAR_TAG_MARKS = 4096,
     RK_NEAR_ITEM_BYTES = 160,
     RK_NEAR_BOARD = 4097
 };
@@ -24,11 +25,12 @@ struct rk_near_item {
     struct rk_near_item *next;
     struct rk_list queue;
     uint64_t hash;
-    uint64_t index; /* right up to there, at least */
+    uint64_t index;     /* right up to there, at least */
+    uint64_t tag_clock; /* when its read began */
     uint32_t key_size, size;
     bool is_found;
     bool was_used;   /* since the hand passed: SIEVE (Zhang and others, NSDI 2024) */
-    uint8_t bytes[]; /* key, value */
+    uint8_t bytes[]; /* key, value, tags */
 };
 
 /* The last change of a key with that hash. */
@@ -54,12 +56,14 @@ struct rk_near_table {
     /* See rukun_near_board: until when hits are served, then a mark for each key's place.
      * It is zero in the child of a fork, so the child serves no hits. */
     atomic_uint_fast64_t *board;
+    atomic_uint_fast64_t tag_clock; /* counts the invalidations of tags */
+    atomic_uint_fast64_t tag_marks[RK_NEAR_TAG_MARKS]; /* that at the last one, by hash */
     struct rk_near_shard shards[RK_NEAR_SHARDS];
 };
 
 /* A read that is about to begin. */
 struct rk_near_mark {
-    uint64_t hash, number;
+    uint64_t hash, number, tag_clock;
 };
 
 struct rk_near_counts {
@@ -88,5 +92,8 @@ size_t rk_near_table_place(struct rk_slice key);
 /* Drops the copies whose keys begin with the prefix. No read in flight is kept, and all
  * marks rise, because the layers above may have copies that the table has not. */
 void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix);
+/* No copy with this tag is found any more, nor one from a read in flight. All marks rise.
+ * The callers exclude each other. */
+void rk_near_table_untag(struct rk_near_table *table, struct rk_slice tag);
 void rk_near_table_count(struct rk_near_table *table, struct rk_near_counts *out);
 #endif

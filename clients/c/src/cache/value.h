@@ -10,6 +10,7 @@ struct rukun_value {
     struct rk_call *call; /* holds the bytes; NULL: they stand behind the value */
     struct rk_arena arena;
     struct rk_slice data;
+    struct rk_slice tags; /* each is followed by a NUL */
     rukun_encoding encoding;
     uint64_t version;
     uint64_t ttl_ms;
