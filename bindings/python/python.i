@@ -274,6 +274,7 @@ OUT(rukun_near)
 %nothread rukun_value_encoding;
 %nothread rukun_value_version;
 %nothread rukun_value_is_stale;
+%nothread rukun_value_tag;
 %nothread rukun_value_ttl_ms;
 %nothread rukun_value_until;
 %nothread rukun_near_find;

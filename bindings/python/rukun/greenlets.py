@@ -65,6 +65,7 @@ def adapt() -> bool:
     _rukun.losses_wait = lambda seen: (
         blocking if _rukun.background_is_native() else yielding)(seen)
     _rukun.cache_put_start = functools.partial(greenlets._under_deadline, _rukun.cache_put_start)
+    _rukun.call_start = functools.partial(greenlets._under_deadline, _rukun.call_start)
     _rukun.cache_get_start = functools.partial(greenlets._under_deadline, _rukun.cache_get_start)
     _rukun.deadline_use = greenlets.deadline_use
     _rukun.retry_use = greenlets.retry_use

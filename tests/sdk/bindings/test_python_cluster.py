@@ -321,7 +321,7 @@ def test_what_changes_while_it_computes_is_computed_again(endpoints, client, nam
                 if how == "forget":
                     read.forget("a")
                 else:
-                    writer.cache(name).invalidate("re" if how == "prefix" else None)
+                    writer.cache(name).invalidate(*["re"] * (how == "prefix"))
         return value
     read = cache.memoize(ttl=NEVER, stale=stale, name="read")(load)
     if stale:

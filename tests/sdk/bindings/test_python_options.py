@@ -20,7 +20,8 @@ from harness.option_oracle import UNSET, Option, Outcome, check
 EXCEPTIONS = {
     "zero is no delay, and an empty value adds nothing": """
         *(lock_delay)=zero *(min_hold)=zero *(deliver_at)=zero *(headers)=empty* *(publish)=empty*
-        *(reason)=empty *.locks(shared)=empty-list
+        *(reason)=empty *.locks(shared)=empty-list Cache.put*(tags)=empty-list
+        Cache.fill(tags)=empty-list Cache.memoize(tags)=empty-list
     """,
     "a true value asks for the default": "*.consume(keepalive)=wrong-type",
     "None means the default": """

@@ -13,6 +13,7 @@ from cachelib.base import BaseCache  # type: ignore[import]
 from cachelib.serializers import BaseSerializer  # type: ignore[import]
 
 from .. import entries, errors
+from ..cache_tags import OMITTED
 from .connection import failing_fast, open_cache
 from .store import Store
 
@@ -131,7 +132,7 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     @failing_fast
     def clear(self) -> bool:
         """Deletes the keys that start with `key_prefix`."""
-        self._cache.invalidate(self._prefix() or None)
+        self._cache.invalidate(self._prefix() or OMITTED)
         return True
 
     @failing_fast

@@ -16,6 +16,7 @@ from limits.storage import Storage  # type: ignore[import]
 
 from .. import _rukun, entries, errors
 from ..cache import Cache
+from ..cache_tags import OMITTED
 from .connection import failing_fast, open_cache
 from .store import Store
 from .windows import MovingWindow, SlidingWindow
@@ -129,7 +130,7 @@ class RukunStorage(Storage, _MovingWindowSupport, _SlidingWindowSupport):  # typ
 
     @failing_fast
     def reset(self) -> int:
-        return self._cache.invalidate(self._prefix or None)
+        return self._cache.invalidate(self._prefix or OMITTED)
 
     @failing_fast
     def clear(self, key: str) -> None:
