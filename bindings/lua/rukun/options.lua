@@ -63,6 +63,22 @@ function options.topics(list)
     return topics
 end
 
+--- A copy of the tags of a cache entry, or nil if it has none.
+function options.tags(list, level)
+    if list == nil then return nil end
+    level = (level or 1) + 2
+    if type(list) ~= "table" then error("tags: expected table, got " .. type(list), level) end
+    local tags, count = {}, 0
+    for _ in pairs(list) do count = count + 1 end
+    for i = 1, count do
+        if type(list[i]) ~= "string" then
+            error(string.format("tags[%d]: expected string, got %s", i, type(list[i])), level)
+        end
+        tags[i] = list[i]
+    end
+    return tags[1] and tags or nil
+end
+
 --- Refuses what can not be called.
 function options.callable(value, name, level)
     local meta = getmetatable(value)
