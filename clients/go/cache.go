@@ -2,20 +2,10 @@ package rukun
 
 import (
 	"context"
-	"errors"
-	"sort"
-	"strconv"
-	"sync"
 	"time"
 
 	"rukun.invalid/rukun/api"
 	"rukun.invalid/rukun/internal/msgpack"
-)
-
-// The writes of PutMany that are in flight together share an fsync.
-const (
-	putWindow      = 256
-	putWindowBytes = 8 << 20
 )
 
 // Cache is a named cache in the cluster. It is safe for concurrent use. A client never reads a
@@ -45,6 +35,8 @@ type Entry struct {
 	Version int64
 	// Stale reports whether the entry's soft TTL has expired.
 	Stale bool
+	// Tags is nil if the entry has none.
+	Tags []string
 }
 
 // Get decodes the value of key into the variable that target points to, and reports whether the
@@ -74,7 +66,7 @@ func decodeEntry(key string, value Value, target any) error {
 // Entry returns the value of key with its version.
 func (c *Cache) Entry(ctx context.Context, key string) (Entry, error) {
 	response, err := fetch[api.CacheGetResponse](ctx, c.client, &api.CacheGetRequest{Cache: c.name, Key: key})
-	return Entry{response.Found, response.Value, response.Version, response.Stale}, err
+	return Entry{response.Found, response.Value, response.Version, response.Stale, response.Tags}, err
 }
 
 // GetMany returns the entries that exist. It sends one request per 1,000 keys.
@@ -92,7 +84,7 @@ func (c *Cache) GetMany(ctx context.Context, keys ...string) (map[string]Entry, 
 		}
 		for _, entry := range response.Entries {
 			if entry.Found {
-				entries[entry.Key] = Entry{true, entry.Value, entry.Version, entry.Stale}
+				entries[entry.Key] = Entry{true, entry.Value, entry.Version, entry.Stale, entry.Tags}
 			}
 		}
 	}
@@ -114,6 +106,8 @@ type PutOptions struct {
 	// seen for the key, or under the same FenceName.
 	Fence     int64
 	FenceName string
+	// Tags are up to 16 names by which InvalidateTags can delete the entry. They need a TTL.
+	Tags []string
 }
 
 // Put stores a value and returns its version. value is a []byte, or any value that encoding/json
@@ -130,71 +124,9 @@ func (c *Cache) Put(ctx context.Context, key string, value any, options ...PutOp
 	response, err := fetch[api.CachePutResponse](ctx, c.client, &api.CachePutRequest{
 		Cache: c.name, Key: key, Value: encoded, TTLMs: millis(o.TTL), SoftTTLMs: millis(o.SoftTTL),
 		IfVersion: o.IfVersion, IfAbsent: o.IfAbsent, Fence: o.Fence, FenceName: o.FenceName,
+		Tags: o.Tags,
 	})
 	return response.Version, err
-}
-
-// PutMany stores any number of entries with pipelined requests, and returns the version of each
-// entry that it has stored. It is not atomic. If a write fails, PutMany returns that error, with
-// an unknown outcome if other entries may have been stored.
-func (c *Cache) PutMany(ctx context.Context, entries map[string]any, options ...PutOptions) (map[string]int64, error) {
-	o, err := only(options)
-	if err != nil {
-		return nil, err
-	}
-	puts := make([]pendingPut, 0, len(entries))
-	for key, value := range entries {
-		encoded, err := encodeValue("key "+strconv.Quote(key), value)
-		if err != nil {
-			return nil, err
-		}
-		puts = append(puts, pendingPut{key: key, value: encoded})
-	}
-	sort.Slice(puts, func(i, j int) bool { return puts[i].key < puts[j].key })
-
-	versions := make(map[string]int64, len(puts))
-	for isUnknown := false; len(puts) > 0; {
-		count := c.putWindow(ctx, puts, o)
-		for _, put := range puts[:count] {
-			if put.err == nil {
-				versions[put.key] = put.version
-			} else if err == nil {
-				err = put.err
-			}
-			isUnknown = isUnknown || put.err == nil || errors.Is(put.err, ErrUnknownOutcome)
-		}
-		if err != nil && isUnknown {
-			return versions, withUnknownOutcome(err)
-		}
-		if err != nil {
-			return versions, err
-		}
-		puts = puts[count:]
-	}
-	return versions, nil
-}
-
-type pendingPut struct {
-	key     string
-	value   Value
-	version int64
-	err     error
-}
-
-// putWindow completes the first of the puts concurrently, and returns their number.
-func (c *Cache) putWindow(ctx context.Context, puts []pendingPut, o PutOptions) (count int) {
-	var wg sync.WaitGroup
-	for size := 0; count < len(puts) && count < putWindow && size < putWindowBytes; count++ {
-		put := &puts[count]
-		size += len(put.value.RawMsgpack())
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			put.version, put.err = c.Put(ctx, put.key, put.value, o)
-		}()
-	}
-	wg.Wait()
-	return count
 }
 
 // Delete removes a key and reports whether it existed.
@@ -267,6 +199,26 @@ func (c *Cache) Invalidate(ctx context.Context, prefix string) (int64, error) {
 	response, err := fetch[api.CacheInvalidateResponse](ctx, c.client,
 		&api.CacheInvalidateRequest{Cache: c.name, Prefix: prefix})
 	return response.Count, err
+}
+
+// InvalidateTags removes the entries with any of 1 to 16 tags.
+func (c *Cache) InvalidateTags(ctx context.Context, tags ...string) error {
+	if tags == nil {
+		tags = []string{}
+	}
+	return c.client.Call(ctx, &api.CacheInvalidateRequest{Cache: c.name, Tags: tags}, nil)
+}
+
+// lacksTags reports whether an empty list would be omitted from the request, which would then
+// remove all entries.
+func lacksTags(request api.Request) bool {
+	switch r := request.(type) {
+	case *api.CacheInvalidateRequest:
+		return r != nil && lacksTags(*r)
+	case api.CacheInvalidateRequest:
+		return r.Tags != nil && len(r.Tags) == 0
+	}
+	return false
 }
 
 // Stats returns the counters of the cache.

@@ -116,6 +116,9 @@ func (c *Client) newCall(ctx context.Context, request api.Request, options callO
 	if !known {
 		return nil, newError(ErrNotFound, "unknown operation %.80q; see api.Operations", method)
 	}
+	if lacksTags(request) {
+		return nil, newError(ErrOutOfBounds, "tags: the list is empty; pass at least one tag")
+	}
 	k := &call{client: c, options: options, request: transport.Request{Method: method}}
 	k.isLogged = operation.Effect.IsWrite()
 	k.isWrite = k.isLogged || method == api.LimitTakeRequest{}.Method()
