@@ -2,7 +2,7 @@
 
 import { Cache } from "./cache/cache";
 import { wait } from "./core/abort";
-import { CALL_OPTIONS, checkOptions, invalid } from "./core/arguments";
+import { CALL_OPTIONS, checkDefined, checkOptions, invalid } from "./core/arguments";
 import type { CallOptions, Core, Fields, Response } from "./core/core";
 import { Dispatcher } from "./core/dispatcher";
 import { callHook, ClientState, StateChange } from "./core/hooks";
@@ -220,6 +220,7 @@ export class Client {
         throw invalid(name, "the client sets this field itself; remove it");
       }
     }
+    if (method === "cache.invalidate") checkDefined((fields ?? {}) as { tags?: unknown }, "tags");
     return this.locks.request(method, fields, options);
   }
 

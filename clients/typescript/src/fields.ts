@@ -6,6 +6,8 @@ import {
 } from "./core/arguments";
 import { CallOptions } from "./core/core";
 
+const TAGS_MAX = 16;
+
 /** The names that `checkOptions` accepts: these, `signal` and `deadlineMs`. */
 export function optionNames<T extends CallOptions>(...names: (keyof T & string)[]): Set<string> {
   return new Set([...names, ...CALL_OPTIONS]);
@@ -50,6 +52,16 @@ export function list<T>(name: string, items: Iterable<T>): T[] {
       !ArrayBuffer.isView(items)) return [...items];
   const type = ArrayBuffer.isView(items) ? "bytes" : typeof items;
   throw invalid(name, `expected an array, got ${type}`);
+}
+
+/** The tags of a cache entry, or undefined if it has none. */
+export function tagList(tags: Iterable<string> | undefined): string[] | undefined {
+  const names = tags === undefined ? [] : [...new Set(list("tags", tags))];
+  for (const name of names) requiredName("tags", name);
+  if (names.length > TAGS_MAX) {
+    throw outOfBounds("tags", `the limit is ${TAGS_MAX}, got ${names.length}`);
+  }
+  return names.length > 0 ? names : undefined;
 }
 
 export function requireFunction(name: string, value: unknown): void {

@@ -2,14 +2,16 @@
 
 import { checkDefined, checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
-import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
-import { callOptions, lifetimeMs, list, optionalMs, optionNames, requiredName } from "../fields";
-import { CacheStatsResponse } from "../generated/api";
+import { RukunError } from "../errors";
+import {
+  callOptions, lifetimeMs, list, optionalMs, optionNames, requiredName, tagList,
+} from "../fields";
+import { CachePutEntry, CacheStatsResponse } from "../generated/api";
 import { ErrorCode } from "../generated/errors";
-import { Encoded } from "../msgpack/encode";
 import { FenceOptions, fenceOf } from "../queue/publish";
 import { encodeValue } from "../values";
 import { Fill, FillOptions } from "./fill";
+import { putMany } from "./put-many";
 
 export interface CacheEntry<T = unknown> {
   value: T;
@@ -17,6 +19,8 @@ export interface CacheEntry<T = unknown> {
   version: number;
   /** Whether the soft TTL has expired. */
   isStale: boolean;
+  /** Present if the entry has any. */
+  tags?: string[];
 }
 
 export interface ExpiryOptions extends CallOptions {
@@ -24,6 +28,8 @@ export interface ExpiryOptions extends CallOptions {
   ttlMs?: number | undefined;
   /** The entry counts as stale after this time. */
   softTtlMs?: number | undefined;
+  /** Up to 16 names by which `invalidate` can delete the entry. They need a TTL. */
+  tags?: readonly string[] | undefined;
 }
 
 export interface DeleteOptions extends CallOptions {
@@ -46,6 +52,8 @@ export interface AddOptions extends CallOptions {
 export interface InvalidateOptions extends CallOptions {
   /** Deletes only the keys that start with this text. */
   prefix?: string;
+  /** Deletes only the entries with any of these 1 to 16 tags. */
+  tags?: readonly string[];
 }
 
 /** Omitted settings keep their values. */
@@ -58,32 +66,22 @@ export interface CacheSettings extends CallOptions {
   ttlMs?: number | undefined;
 }
 
-const EXPIRY_OPTIONS = optionNames<ExpiryOptions>("ttlMs", "softTtlMs");
+const EXPIRY_OPTIONS = optionNames<ExpiryOptions>("ttlMs", "softTtlMs", "tags");
 const DELETE_OPTIONS = optionNames<DeleteOptions>("ifVersion");
 /** Of one read. */
 const KEYS_MAX = 1000;
 const PUT_OPTIONS = optionNames<PutOptions>(
-  "ttlMs", "softTtlMs", "ifVersion", "ifAbsent", "fence", "fenceName");
+  "ttlMs", "softTtlMs", "ifVersion", "ifAbsent", "fence", "fenceName", "tags");
 const ADD_OPTIONS = optionNames<AddOptions>("initial", "ttlMs");
-const INVALIDATE_OPTIONS = optionNames<InvalidateOptions>("prefix");
+const INVALIDATE_OPTIONS = optionNames<InvalidateOptions>("prefix", "tags");
 const SETTINGS = optionNames<CacheSettings>("bytesMax", "policy", "ttlMs");
-/** The writes of `putMany` that are in flight at once, and so share an fsync. */
-const WINDOW_ENTRIES = 256;
-const WINDOW_BYTES = 8 << 20;
 
-function* windows(entries: Map<string, Encoded>): Generator<[string, Encoded][]> {
-  let window: [string, Encoded][] = [];
-  let bytes = 0;
-  for (const entry of entries) {
-    if (window.length === WINDOW_ENTRIES || bytes >= WINDOW_BYTES) {
-      yield window;
-      window = [];
-      bytes = 0;
-    }
-    window.push(entry);
-    bytes += entry[1].bytes.length;
-  }
-  yield window;
+function expiryFields(options: ExpiryOptions): Omit<CachePutEntry, "key" | "value"> {
+  return {
+    ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
+    soft_ttl_ms: lifetimeMs("softTtlMs", options.softTtlMs),
+    tags: tagList(options.tags),
+  };
 }
 
 /**
@@ -107,9 +105,9 @@ export class Cache<T = unknown> {
 
   /** Returns the value with its version, or undefined if the key has none. */
   async entry(key: string, options: CallOptions = {}): Promise<CacheEntry<T> | undefined> {
-    const { found, value, version = 0, stale = false } =
+    const { found, value, version = 0, stale = false, tags } =
       await this.core.request("cache.get", { cache: this.name, key }, callOptions(options));
-    return found ? { value: value as T, version, isStale: stale } : undefined;
+    return found ? { value: value as T, version, isStale: stale, ...tags && { tags } } : undefined;
   }
 
   /** Returns the values of those keys that have one. It sends one request per 1,000 keys. */
@@ -142,11 +140,20 @@ export class Cache<T = unknown> {
   async put(key: string, value: T, options: PutOptions = {}): Promise<number> {
     checkOptions(options, PUT_OPTIONS);
     checkDefined(options, "ifVersion", "ifAbsent");
-    return await this.store(key, encodeValue(value, "value"), options);
+    return (await this.core.request("cache.put", {
+      cache: this.name,
+      key,
+      value: encodeValue(value, "value"),
+      ...expiryFields(options),
+      if_version: options.ifVersion,
+      if_absent: options.ifAbsent === false ? undefined : options.ifAbsent,
+      fence: fenceOf(options),
+      fence_name: options.fenceName,
+    }, options)).version ?? 0;
   }
 
   /**
-   * Stores any number of entries with pipelined requests, and returns the version of each. This is
+   * Stores any number of entries with one request per 1,000, and returns their versions. This is
    * not atomic: after an error, the outcome is `unknown` if other entries may be stored.
    */
   async putMany(entries: Iterable<readonly [string, T]> | Readonly<Record<string, T>>,
@@ -159,21 +166,7 @@ export class Cache<T = unknown> {
       ? [...entries as Iterable<readonly [string, T]>] : Object.entries(entries);
     const encoded = new Map(
       pairs.map(([key, value]) => [key, encodeValue(value, `entries.${key}`)]));
-    const versions = new Map<string, number>();
-    for (const window of windows(encoded)) {
-      const errors: unknown[] = [];
-      const results = await Promise.allSettled(
-        window.map(([key, value]) => this.store(key, value, options)));
-      results.forEach((result, i) => {
-        if (result.status === "fulfilled") versions.set(window[i][0], result.value);
-        else errors.push(result.reason);
-      });
-      if (errors.length === 0) continue;
-      const isPartial = versions.size > 0 ||
-        errors.some((error) => isRukunError(error) && error.outcome === "unknown");
-      throw isPartial ? withUnknownOutcome(errors[0]) : errors[0];
-    }
-    return versions;
+    return await putMany(this.core, this.name, encoded, expiryFields(options), options);
   }
 
   /** Returns whether the entry existed. */
@@ -217,11 +210,16 @@ export class Cache<T = unknown> {
     return (await this.core.request("cache.touch", fields, callOptions(options))).touched;
   }
 
-  /** Deletes all entries, or those with a key prefix, and returns their number. */
+  /**
+   * Deletes all entries, or those with a key prefix or a tag, and returns their number. With `tags`
+   * it is 0, because they are not counted.
+   */
   async invalidate(options: InvalidateOptions = {}): Promise<number> {
     checkOptions(options, INVALIDATE_OPTIONS);
-    checkDefined(options, "prefix");
-    const fields = { cache: this.name, prefix: options.prefix };
+    checkDefined(options, "prefix", "tags");
+    // The node rejects an empty list.
+    const tags = options.tags === undefined ? undefined : tagList(options.tags) ?? [];
+    const fields = { cache: this.name, prefix: options.prefix, tags };
     return (await this.core.request("cache.invalidate", fields, options)).count ?? 0;
   }
 
@@ -239,19 +237,5 @@ export class Cache<T = unknown> {
   /** Returns the cache's counters. */
   async stats(options: CallOptions = {}): Promise<CacheStatsResponse> {
     return await this.core.request("cache.stats", { cache: this.name }, callOptions(options));
-  }
-
-  private async store(key: string, value: Encoded, options: PutOptions): Promise<number> {
-    return (await this.core.request("cache.put", {
-      cache: this.name,
-      key,
-      value,
-      ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
-      soft_ttl_ms: lifetimeMs("softTtlMs", options.softTtlMs),
-      if_version: options.ifVersion,
-      if_absent: options.ifAbsent === false ? undefined : options.ifAbsent,
-      fence: fenceOf(options),
-      fence_name: options.fenceName,
-    }, options)).version ?? 0;
   }
 }
