@@ -71,6 +71,7 @@ struct cli {
     uint64_t lasting_ms;
     const char *tenant;
     struct cli_pairs headers;
+    struct cli_texts tags;
     struct cli_pairs follow_ups; /* topics and values */
     const char *order;
     const char *state;

@@ -54,16 +54,28 @@ static int take_word(const char **out, const char *words, const char *option, ch
 }
 
 /* Splits the value in place. */
+static int refuse_repetition(const struct cli_option_info *option)
+{
+    fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
+            CLI_PAIRS_MAX);
+    return EXIT_USAGE;
+}
+
+static int take_another(struct cli_texts *texts, const struct cli_option_info *option,
+                        const char *value)
+{
+    if (value[0] == '\0') return refuse(option->name, "a text that is not empty");
+    if (texts->count == CLI_PAIRS_MAX) return refuse_repetition(option);
+    texts->items[texts->count++] = value;
+    return EXIT_DONE;
+}
+
 static int take_pair(struct cli_pairs *pairs, const struct cli_option_info *option,
                      char *value)
 {
     char *equals = strchr(value, '=');
     if (equals == NULL || equals == value) return refuse(option->name, option->value);
-    if (pairs->count == CLI_PAIRS_MAX) {
-        fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
-                CLI_PAIRS_MAX);
-        return EXIT_USAGE;
-    }
+    if (pairs->count == CLI_PAIRS_MAX) return refuse_repetition(option);
     *equals = '\0';
     pairs->items[pairs->count++] = (rukun_header){value, equals + 1};
     return EXIT_DONE;
@@ -101,6 +113,7 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word, cha
         return refuse(word, "json or table");
     case CLI_KIND_WORD: return take_word(field, option->value, word, value);
     case CLI_KIND_PAIRS: return take_pair(field, option, value);
+    case CLI_KIND_TEXTS: return take_another(field, option, value);
     case CLI_KIND_SIZE_LIMIT: return take_size_limit(field, word, value);
     case CLI_KIND_COUNT_LIMIT:
         if (!is_no_limit(value)) break;

@@ -52,12 +52,18 @@ enum cli_kind {
     CLI_KIND_COUNT_LIMIT, /* a number, or "none" for 0 */
     CLI_KIND_SIZE_LIMIT,  /* a size, or "none" for 0 */
     CLI_KIND_PAIRS,       /* NAME=VALUE; may be repeated */
+    CLI_KIND_TEXTS,       /* may be repeated */
 };
 
 enum { CLI_PAIRS_MAX = 64 };
 
 struct cli_pairs {
     rukun_header items[CLI_PAIRS_MAX + 1]; /* ends with a NULL name */
+    int count;
+};
+
+struct cli_texts {
+    const char *items[CLI_PAIRS_MAX + 1]; /* ends with NULL */
     int count;
 };
 

@@ -33,6 +33,11 @@ async function removeEntries(cache) {
   if (answer) await act("invalidate the entries", async () => `Invalidated ${counted((await call("/cache/invalidate", { cache, ...answer.prefix && { prefix: answer.prefix } })).count, "entry", "entries")}.`);
 }
 
+async function removeTagged(cache) {
+  const answer = await ask({ title: "Invalidate a tag?", verb: "Invalidate", isDanger: true, text: `This deletes every entry of "${visible(cache)}" that has the tag.`, fields: [{ name: "tag", label: "Tag", max: 512, required: true }] });
+  if (answer) await act("invalidate the tag", () => call("/cache/invalidate", { cache, tags: [answer.tag] }), "Tag invalidated.");
+}
+
 async function dropCache(cache) {
   if (await ask({ title: "Delete this cache?", verb: "Delete", isDanger: true, text: `This permanently deletes "${visible(cache)}", its entries and its settings.` }) &&
     await act("delete the cache", () => call("/cache/drop", { cache }), "Cache deleted.")) location.hash = "#/caches";
@@ -56,7 +61,7 @@ async function entryPart(cache, key) {
     if (await ask({ title: "Delete this entry?", text: `This deletes "${visible(key)}" from the cache "${visible(cache)}".`, verb: "Delete", isDanger: true }) && await act("delete the entry", () => call("/cache/delete", { key, cache }), "Entry deleted.")) location.hash = "#/caches/" + encodeURIComponent(cache);
   };
   return el("section", { class: "message", "aria-label": "Entry" }, el("div", { class: "bar" }, el("h2", null, name(key)), button("Delete entry …", remove, { class: "danger" })),
-    facts([["Version", String(entry.version)], entry.ttl_ms !== undefined && ["Expires in", span(entry.ttl_ms)], entry.stale && ["State", "stale"]]),
+    facts([["Version", String(entry.version)], entry.ttl_ms !== undefined && ["Expires in", span(entry.ttl_ms)], entry.stale && ["State", "stale"], entry.tags && ["Tags", entry.tags.flatMap((tag, i) => [i > 0 && ", ", name(tag)])]]),
     el("pre", { tabindex: 0, "aria-label": "Value" }, el("bdi", null, visibleLines("value_base64" in entry ? showBytes(entry.value_base64) : printJson(entry.value)))));
 }
 
@@ -71,6 +76,6 @@ async function cacheView({ parts: [cache, key], query }) {
   const stats = await ifAllowed(call("/cache/stats", { cache })), isAll = key === undefined;
   return [el("h1", null, link("Caches", "caches"), " / ", isAll ? name(cache) : link(name(cache), "caches", cache)),
     stats && await countersPart(cache, stats, isAll),
-    isAll && el("div", { class: "bar" }, button("Invalidate entries …", () => removeEntries(cache), { class: "danger" }), button("Delete cache …", () => dropCache(cache), { class: "danger" })),
+    isAll && el("div", { class: "bar" }, button("Invalidate entries …", () => removeEntries(cache), { class: "danger" }), button("Invalidate a tag …", () => removeTagged(cache), { class: "danger" }), button("Delete cache …", () => dropCache(cache), { class: "danger" })),
     isAll ? await ifAllowed(orElse(keysPart(cache), () => null)) : await entryPart(cache, key)];
 }

@@ -60,6 +60,7 @@ SAMPLES = {
 #: The values for the placeholders of a synopsis. Any other is "z".
 ARGUMENTS = {
     "TIME": "2d", "N": "2", "ADDR": "127.0.0.1:2", "NUMBER": "2", "GROUP": "1", "JSON": "{}",
+    "[ENTRIES]": '{"a":1}',
     "[VALUE]": "1", "OPERATION": "lock.list", "bash|zsh|fish": "bash", "COMMAND": "true",
     "FILE": "input",
 }
@@ -77,7 +78,7 @@ NEEDS = {
     "queue consume": ["y"], "queue run": ["y"], "queue ack": ["--publish", "b=2"],
     "queue snooze": ["--delay", "1s"], "queue configure": ["--dead-topic", "y"],
     "schedule set": ["--cron", "0 4 * * *"], "quota set": ["--objects-max", "1"],
-    "top": ["--once"],
+    "top": ["--once"], "cache invalidate": ["--tag", "y"],
 }
 #: Options whose effect the recorder cannot show, by reason.
 UNOBSERVED = {
@@ -107,7 +108,7 @@ def line_of(command: Command, *more: str) -> list[str]:
     """A valid command line, in which `more` comes last of the options."""
     words = [word if word.startswith("--") else ARGUMENTS.get(word, "z")
              for word in command.arguments if not word.startswith("...")
-             and (word == "[VALUE]" and "--file" not in more or not word.startswith("["))]
+             and (word in ARGUMENTS and "--file" not in more or not word.startswith("["))]
     end = words.index("--") if "--" in words else len(words)
     return [*command.name.split(), *words[:end], *NEEDS.get(command.name, []), *more, *words[end:]]
 
@@ -174,7 +175,7 @@ def observe(recorder: Recorder, words: list[str]) -> Outcome:
     environment = Shell(f"127.0.0.1:{recorder.server_address[1]}").environment
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
-        (directory / "input").write_text("2")
+        (directory / "input").write_text('{"b":2}' if "put-many" in words else "2")
         done = subprocess.run([TOOL, *words], cwd=directory, env=environment, input=b"",
                               capture_output=True, timeout=30 * SLOW, check=False)
         files = {str(path.relative_to(directory)) for path in directory.rglob("*")}

@@ -44,6 +44,7 @@ STEPS = [
     (f"queue purge {TOPIC}", "^Deleted 2 messages"), (f"queue drop {TOPIC}", "^Deleted topic"),
     ("cache put k word --cache c", "^version"), ("cache get k --cache c", '^"word"'),
     ("cache stats", r"size +\d+ B\n"), ("cache delete k", "^absent"), ("cache add n 5", "^5"),
+    ("cache put-many {} --cache c", "^Stored 0 entries"), ("cache invalidate --tag t", "^Deleted"),
     ("cache drop c", "^Deleted cache c and 1 entry"),
     ("role set billing-team RULES", "^Saved role"), ("role list", "^NAME +RULES\nbilling-team"),
     ("token create billing-service --role billing-team --expires 90d "

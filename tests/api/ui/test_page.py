@@ -214,6 +214,21 @@ class TestBrowser:
         page.wait("!document.querySelector('dialog')")
         assert cluster["n1"].post("/cache/get", entry)["found"]
 
+    def test_a_tag_is_shown_and_invalidated(self, cluster, browser):
+        node = cluster["n1"]
+        for key, tags in ("a", ["<i>one</i>", "two"]), ("b", ["three"]):
+            fields = {"cache": "tagged", "key": key, "value": 1, "ttl_ms": 600_000, "tags": tags}
+            assert node.post("/cache/put", fields).status == 200
+        page = browser.open(f"http://{node.http}/ui#/caches/tagged/a")
+        page.wait("document.body.innerText.includes('<i>one</i>, two')")
+        page = browser.open(f"http://{node.http}/ui#/caches/tagged")
+        page.click("Invalidate a tag")
+        page.type("two", into="Tag")
+        page.run("document.querySelector('dialog [type=submit]').click()")
+        page.wait("document.body.innerText.includes('Tag invalidated.')")
+        entries = node.post("/cache/get", {"cache": "tagged", "keys": ["a", "b"]})["entries"]
+        assert [entry["found"] for entry in entries] == [False, True]
+
     def test_a_stuck_lock(self, cluster, browser):
         """Who holds up the others is seen, and loses the lock after a question."""
         busy = Busy(cluster["n1"])
