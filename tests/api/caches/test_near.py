@@ -88,6 +88,23 @@ def test_a_prefix_leaves_other_copies(cluster, count):
             assert near.near_stats()["dropped"] > dropped
 
 
+def test_a_tag_leaves_other_copies(cluster):
+    with clients(cluster) as here, clients(cluster) as there:
+        far = there.cache("tagged")
+        far.put("other", 1, ttl=600, tags=["u"])
+        near = live(here.cache("tagged", near=rukun.Near(stale=10)))
+        for invalidating in (far, near):
+            far.put("k", 1, ttl=600, tags=["t", "v"])
+            wait_until(lambda: near.get("k") == 1 and near.entry("other") and
+                       near.near_stats()["entries"] == 2, 10, "both copies")
+            assert near.entry("k").tags == ("t", "v")
+            invalidating.invalidate(tags=["v"])
+            wait_until(lambda: near.get("k") is None, 10, "the invalidation")
+            before = hits(near)
+            assert near.entry("other").value == 1
+            assert hits(near) == before + 1 or not near.near_stats()["live"]
+
+
 def test_a_grant_suspends_hits_until_the_stream_has_caught_up(cluster):
     with clients(cluster) as here, clients(cluster) as there:
         near, far = live(here.cache("grant", near=rukun.Near(stale=60))), there.cache("grant")

@@ -5,9 +5,10 @@ import random
 
 import pytest
 from api.access.test_job_permissions import caller, lacks
-from api.access.test_rights import FLAGS, guard
+from api.access.test_rights import FLAGS, admin, guard, make_token
 from api.limits.test_quotas import new_quota, rejection, wait_for_objects
 from api.protocols.test_api_calls import unique
+from harness.engine_markers import needs_events
 from harness.rukun_cluster import RpcError, wait_until
 
 HOUR = 3600_000
@@ -230,7 +231,8 @@ def test_a_copy_on_another_node_is_no_older_than_the_position(cache):
     cache("put", key="k", value=1, ttl_ms=HOUR, tags=["t"])
     wait_until(lambda: all([cache("get", key="k", consistency="local")["found"] for _ in "123"]))
     cache("invalidate", tags=["t"])
-    wait_until(lambda: not any([cache("get", key="k", consistency="local")["found"] for _ in "123"]))
+    wait_until(lambda: not any([cache("get", key="k", consistency="local")["found"]
+                                for _ in range(3)]))
 
 
 def test_a_retry_changes_nothing(cache):
@@ -309,3 +311,17 @@ def test_a_rule_covers_a_tag_like_a_key(fresh):
     assert team("cache.invalidate", cache="shared", tags=["a-t"])["ok"]
     assert team("cache.invalidate", tags=["a/t"])["ok"]
     assert not team("cache.get", key="a/k")["found"]
+
+
+@needs_events
+def test_an_event_names_only_a_permitted_tag(fresh):
+    cluster = guard(fresh(size=1, flags=[*FLAGS, "--groups", "1"]).wait_ready())
+    admin(cluster, "role.set", name="reader", rules=["cache.get c/a-"])
+    admin(cluster, "cache.put", cache="c", key="a-k", value=1, ttl_ms=HOUR, tags=["a-t", "secret"])
+    with cluster["n1"].connect(token=make_token(cluster, "reader", "reader")) as rpc:
+        rpc.call("events", caches=["c"], stream=1)
+        for tag, shown in ("secret", None), ("a-t", "a-t"):
+            admin(cluster, "cache.invalidate", cache="c", tags=[tag])
+            while "key" in (event := rpc.receive()[2][0]) or event["kind"] != "cache.invalidated":
+                pass
+            assert (event.get("tag"), event.get("prefix")) == (shown, None)

@@ -51,6 +51,7 @@ def client(endpoint):
     ("singleton-job", ["report sent", "skipped"]),
     ("idempotent-worker", ["[('ada', 500)]"]),
     ("fenced-database-write", ["[('DRAFT',)]"]),
+    ("tagged-response", ["Augusta owes 500"]),
     ("outbox", ["{'order': 1, 'item': 'book'}"])])
 def test_example(endpoint, tmp_path, page, outputs):
     for expected in outputs:
@@ -135,3 +136,20 @@ def test_a_fenced_write_with_postgresql(client):
             recipe.edit(client, db, 1, pause)
         cursor.execute("SELECT body FROM documents")
         assert cursor.fetchall() == [("DRAFT",)]
+
+
+def test_a_change_invalidates_only_the_pages_that_show_it(client):
+    recipe, pages, rendered = load("tagged-response"), client.cache(uuid.uuid4().hex), []
+    db, render = database(recipe), recipe.render
+
+    def render_during_a_change(db, customer, order):
+        rendered.append(page := render(db, customer, order))
+        if len(rendered) == 2:
+            recipe.rename(pages, db, 7, "Augusta")
+        return page
+
+    recipe.render = render_during_a_change
+    for _ in range(2):
+        assert recipe.invoice(pages, db, 8, 2) == "Bob owes 900"
+        assert recipe.invoice(pages, db, 7, 1) == "Augusta owes 500"
+    assert rendered == ["Bob owes 900", "Ada owes 500", "Augusta owes 500"]

@@ -40,6 +40,7 @@ OVERRIDES = "an empty string overrides the environment variable"
 UNREACHED = "it acts in the client or the handshake, in a situation that this call does not reach"
 
 C_EXCEPTIONS = {
+    "an entry can have no tags": "*(tags)=empty",
     "-1 is RUKUN_UNCHANGED, or no limit": """
         topic_opts(*)=negative redrive_opts(limit)=negative near_opts(bytes_max)=negative
     """,
@@ -70,6 +71,7 @@ GO_EXCEPTIONS = {
 LUA_EXCEPTIONS = {
     "an empty list adds nothing, and a wait of 0 is the default": """
         ack(publish)=empty-table *take(wait)=zero memoize(stale*)=zero connect(cluster)=empty
+        *(tags)=empty-table
     """,
 }
 LIBRUKUN_LUA_EXCEPTIONS = {
@@ -102,6 +104,7 @@ TYPESCRIPT_EXCEPTIONS = {
 #: Conditions, filters and selectors, which must fail if they are undefined or null.
 TYPESCRIPT_CONDITIONS = """
     *(ifVersion) *(ifAbsent) *(fence) *(prefix) *(filter) *(state) *(search) *(dead) *.redrive(id)
+    *.invalidate(tags)
 """.split()
 
 
@@ -139,7 +142,7 @@ def recorded(node: FakeNode) -> dict[str, dict[str, list[Outcome]]]:
     outcomes: dict[str, dict[str, list[Outcome]]] = {}
     requests = []
     for operation, fields in node.calls:
-        if operation == "cache.put" and fields["key"] == "mark":
+        if operation == "cache.put" and fields.get("key") == "mark":
             name, label, error = fields["value"].split("\t", 2)
             outcomes.setdefault(name, collections.defaultdict(list))[label].append(
                 Outcome.of(requests, error or None))

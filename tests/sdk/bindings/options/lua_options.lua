@@ -42,6 +42,7 @@ local function calls_of(client, connect, endpoints)
             return ok, why
         end, { endpoints = endpoints } },
         put = { function(o) return cache:put("k", "v", o) end },
+        put_many = { function(o) return cache:put_many({ k = "v" }, o) end },
         delete = { function(o) return cache:delete("k", o) end },
         add = { function(o) return cache:add("k", 1, o) end },
         memoize = { function(o) return cache:memoize(os.date, o)("!%%") end,

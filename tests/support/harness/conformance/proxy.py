@@ -121,6 +121,7 @@ class Proxy:
         self._addresses = {getattr(*key).encode(): listener.address.encode()
                            for key, listener in self._listeners.items()}
         assert all(len(real) == len(own) for real, own in self._addresses.items())
+        self._replacements = dict(self._addresses)
         self._flowing = {node: asyncio.Event() for node in deployment.nodes}
         self._steps: dict[str, list[Step]] = {}
         self._exchanges: list[Exchange] = []
@@ -129,6 +130,11 @@ class Proxy:
 
     def address(self, node: Node, protocol: str) -> str:
         return self._listeners[node, protocol].address
+
+    def report_version(self, real: int, reported: int) -> None:
+        """The nodes seem to have another machine version. Both have two digits."""
+        for form in b"machine_version%c", b'machine_version":%d':
+            self._replacements[form % real] = form % reported
 
     def connections(self) -> int:
         """How many connections the SDK has opened so far."""
@@ -235,7 +241,7 @@ class Proxy:
             blocker: Step | None = None
             async for frame in framing.read(server[0]):
                 await self._flowing[node].wait()
-                for real, own in self._addresses.items():
+                for real, own in self._replacements.items():
                     frame.data = frame.data.replace(real, own)
                 step, exchange = None, pending.pop(frame.key, None)
                 if exchange is not None:

@@ -16,6 +16,8 @@ static rukun_status cache_put(struct command *command)
         opts.if_version = rukun_value_version(NULL);
     opts.if_absent = flag_of(command, "if_absent");
     opts.fence = number_of(command, "fence", 0);
+    const char *tags[LIST_MAX + 1];
+    opts.tags = texts_of(tags, command, "tags");
     rukun_message value = message_of(field_of(command, "value"));
     uint64_t version = 0;
     rukun_status status =
@@ -23,6 +25,35 @@ static rukun_status cache_put(struct command *command)
                         &value, &opts, &version, &command->err);
     result_set(command, "version", json_integer(version));
     return status;
+}
+
+static rukun_status cache_put_many(struct command *command)
+{
+    const char *keys[LIST_MAX + 1], *tags[LIST_MAX + 1];
+    rukun_message values[LIST_MAX];
+    uint64_t versions[LIST_MAX];
+    rukun_put_opts opts;
+    rukun_put_opts_init(&opts);
+    opts.ttl_ms = number_of(command, "ttl_ms", 0);
+    opts.tags = texts_of(tags, command, "tags");
+    json_t *items = items_of(command, "items"), *result = json_object();
+    size_t count = json_array_size(items);
+    for (size_t i = 0; i < count; i++)
+        values[i] = message_of(json_array_get(items, i));
+    rukun_status status = rukun_cache_put_many(command->client, text_of(command, "cache"),
+                                               texts_of(keys, command, "keys"), values,
+                                               count, &opts, versions, &command->err);
+    for (size_t i = 0; i < count; i++)
+        json_object_set_new(result, keys[i], json_integer(versions[i]));
+    result_set(command, "versions", result);
+    return status;
+}
+
+static rukun_status cache_invalidate_tags(struct command *command)
+{
+    const char *tags[LIST_MAX + 1];
+    return rukun_cache_invalidate_tags(command->client, text_of(command, "cache"),
+                                       texts_of(tags, command, "tags"), &command->err);
 }
 
 /* The near cache of the command's client and cache. It stays open until the driver exits.
@@ -65,6 +96,10 @@ static rukun_status cache_get(struct command *command)
     const void *data = rukun_value_data(value, &size);
     result_set(command, "value", value_new(data, size, rukun_value_encoding(value)));
     result_set(command, "version", json_integer(rukun_value_version(value)));
+    json_t *tags = json_array();
+    for (size_t i = 0; rukun_value_tag(value, i) != NULL; i++)
+        json_array_append_new(tags, json_string(rukun_value_tag(value, i)));
+    result_set(command, "tags", tags);
     rukun_value_free(value);
     return status;
 }
@@ -93,6 +128,8 @@ static rukun_status cache_add(struct command *command)
 
 const struct operation cache_operations[] = {
     {"cache.put", cache_put},
+    {"cache.put_many", cache_put_many},
+    {"cache.invalidate_tags", cache_invalidate_tags},
     {"cache.get", cache_get},
     {"cache.delete", cache_delete},
     {"cache.add", cache_add},

@@ -213,6 +213,8 @@ static rukun_status cache_fill(struct command *command)
     opts.wait_ms = number_of(command, "wait_ms", opts.wait_ms);
     opts.stale_ms = number_of(command, "stale_ms", 0);
     opts.stale_if_error_ms = number_of(command, "stale_if_error_ms", 0);
+    const char *tags[LIST_MAX + 1];
+    opts.tags = texts_of(tags, command, "tags");
     if (flag_of(command, "on_error")) opts.on_error = log_error;
     if (flag_of(command, "bad_options")) opts.struct_size = 0;
     rukun_value *value = (rukun_value *)&opts; /* as if it were not initialized */

@@ -92,10 +92,11 @@ type command struct {
 	Rate, Burst            int64
 	Cost                   *int64
 
-	Cache     string
-	Delta     value
-	IfVersion *int64 `json:"if_version"`
-	IfAbsent  bool   `json:"if_absent"`
+	Cache      string
+	Delta      value
+	IfVersion  *int64 `json:"if_version"`
+	IfAbsent   bool   `json:"if_absent"`
+	Keys, Tags []string
 }
 
 func (c *command) client() *rukun.Client { return clients.get(c.Client) }

@@ -213,8 +213,20 @@ operations["cache.put"] = function(command)
     local value, raw = decode(command.value)
     return { version = check(cache_of(command):put(command.key, value, {
         raw = raw, ttl = seconds(command.ttl_ms), if_version = command.if_version,
-        if_absent = command.if_absent, fence = command.fence,
+        if_absent = command.if_absent, fence = command.fence, tags = command.tags,
     })) }
+end
+
+operations["cache.put_many"] = function(command)
+    local entries, raw = {}, nil
+    for i, key in ipairs(command.keys) do entries[key], raw = decode(command.items[i]) end
+    return { versions = check(cache_of(command):put_many(entries, {
+        raw = raw, ttl = seconds(command.ttl_ms), tags = command.tags })) }
+end
+
+operations["cache.invalidate_tags"] = function(command)
+    check(cache_of(command):invalidate_tags(command.tags))
+    return {}
 end
 
 operations["cache.get"] = function(command)
@@ -247,7 +259,7 @@ function common.add_fill(call_harness)
         local options = { ttl = seconds(command.ttl_ms), wait = seconds(command.wait_ms),
                           stale = seconds(command.stale_ms),
                           stale_if_error = seconds(command.stale_if_error_ms),
-                          on_error = command.on_error and log_error }
+                          on_error = command.on_error and log_error, tags = command.tags }
         local function read() return cache:fill(command.key, compute, options) end
         if command.arguments then
             options.name = "fill"

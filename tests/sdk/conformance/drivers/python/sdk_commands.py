@@ -508,7 +508,8 @@ class Commands:
         return self.client(command).cache(command["cache"], near=command.get("near", False))
 
     def memoized(self, command: Fields, function: Callable[..., Any]) -> Callable[[], Any]:
-        times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms", "timeout_ms")
+        times = options(command, "ttl_ms", "wait_ms", "stale_ms", "stale_if_error_ms", "timeout_ms",
+                        "tags")
         if command.get("on_error"):
             times["on_error"] = lambda error: print("on_error:", error, file=sys.stderr, flush=True)
         key = None if "arguments" in command else lambda: command["key"]
@@ -518,13 +519,23 @@ class Commands:
     async def cache_put(self, command: Fields) -> Fields:
         return {"version": await done(self.cache(command).put(
             command["key"], decode(command["value"]),
-            **options(command, "ttl_ms", "if_version", "if_absent", "fence")))}
+            **options(command, "ttl_ms", "if_version", "if_absent", "fence", "tags")))}
 
     async def cache_get(self, command: Fields) -> Fields:
         entry = await done(self.cache(command).entry(command["key"]))
         if entry is None:
             return {"found": False}
-        return {"found": True, "value": encode(entry.value), "version": entry.version}
+        return {"found": True, "value": encode(entry.value), "version": entry.version,
+                "tags": entry.tags}
+
+    async def cache_put_many(self, command: Fields) -> Fields:
+        entries = dict(zip(command["keys"], map(decode, command["items"])))
+        return {"versions": await done(self.cache(command).put_many(
+            entries, **options(command, "ttl_ms", "tags")))}
+
+    async def cache_invalidate_tags(self, command: Fields) -> Fields:
+        await done(self.cache(command).invalidate(tags=command.get("tags")))
+        return {}
 
     async def cache_delete(self, command: Fields) -> Fields:
         return {"deleted": await done(self.cache(command).delete(command["key"]))}

@@ -32,7 +32,7 @@ export interface Command {
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;
   cache: string; value: Value | string; delta: Value;
-  ttl_ms: number; if_version?: number; if_absent?: boolean;
+  ttl_ms: number; if_version?: number; if_absent?: boolean; keys?: string[]; tags?: string[];
 }
 
 export interface Control {
