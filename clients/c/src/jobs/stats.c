@@ -1,6 +1,5 @@
 /* stats.c - the counters of topics and caches, and the invalidation of a cache. */
 #include "jobs/jobs.h"
-#include "cache/cache.h"
 
 #include <string.h>
 
@@ -89,19 +88,6 @@ rukun_status rukun_cache_stats(rukun_client *client, const char *cache,
     struct rk_request request;
     cache_request(&request, RK_OP_CACHE_STATS, cache);
     return read_stats(stats != NULL ? &stats->struct_size : NULL, client, &request, err);
-}
-
-rukun_status rukun_cache_invalidate_tags(rukun_client *client, const char *cache,
-                                         const char *const *tags, rukun_error *err)
-{
-    struct rk_request request;
-    struct rk_call *call = NULL;
-    struct rk_slice names[RK_TAGS_MAX];
-    if (tags == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "tags is NULL");
-    cache_request(&request, RK_OP_CACHE_INVALIDATE, cache);
-    enum rk_status status = rk_tags_take(&request, names, tags, err);
-    if (status == RK_OK) status = rk_request_call(&call, client, &request, err);
-    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }
 
 rukun_status rukun_cache_invalidate(rukun_client *client, const char *cache,
