@@ -22,8 +22,7 @@ def check(node, *remainders):
         tags_of(number) if number % 4 in remainders else None for number in range(len(KEYS))]
 
 
-@pytest.mark.parametrize("kind", [Redis, pytest.param(Cluster, marks=pytest.mark.slow)])
-def test_tags_there_and_back(tmp_path, kind):
+def save_tagged(tmp_path):
     with start(tmp_path / "old") as nodes:
         invalidate(nodes["n1"], "unused")
         ok(nodes["n1"], "/cache/put", cache="c", entries=[
@@ -31,6 +30,11 @@ def test_tags_there_and_back(tmp_path, kind):
             for number, key in enumerate(KEYS)])
         invalidate(nodes["n1"], "t:{0}")
         rukun("snapshot", "save", tmp_path / "backup", cluster=nodes)
+
+
+@pytest.mark.parametrize("kind", [Redis, pytest.param(Cluster, marks=pytest.mark.slow)])
+def test_tags_there_and_back(tmp_path, kind):
+    save_tagged(tmp_path)
     with kind() if kind is Redis else kind(replicas=0) as redis:  # A failover stops a migration.
         migrate(tmp_path / "backup", "--to", url_of(redis))
         with start(tmp_path / "redis", url=url_of(redis)) as nodes:
@@ -41,3 +45,11 @@ def test_tags_there_and_back(tmp_path, kind):
         check(nodes["n1"], 2, 3)
         invalidate(nodes["n1"], "t:{2}")
         check(nodes["n1"], 3)
+
+
+def test_a_restore_keeps_tags_and_invalidations(tmp_path):
+    save_tagged(tmp_path)
+    with start(tmp_path / "new", tmp_path / "backup") as nodes:
+        check(nodes["n1"], 1, 2, 3)
+        invalidate(nodes["n1"], "t:{1}")
+        check(nodes["n1"], 2, 3)
