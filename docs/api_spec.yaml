@@ -1477,8 +1477,8 @@ paths:
   /queue/pause:
     post:
       operationId: "queue.pause"
-      summary: "Pause a topic"
-      description: "Stops delivery from a topic, and creates the topic if necessary. Publishing and acknowledging still work.\n\nPermission: `queue.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      summary: "Pause a topic, a tenant or a group"
+      description: "Stops delivery, and creates the topic if necessary. Publishing and acknowledging still work, and running jobs finish. Paused messages keep their order and use no attempt. They still expire, and count toward the topic's limits. A pause never shortens an earlier one.\n\nPermission: `queue.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1523,8 +1523,8 @@ paths:
   /queue/resume:
     post:
       operationId: "queue.resume"
-      summary: "Resume a topic"
-      description: "Resumes delivery from a paused topic. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      summary: "Resume a topic, a tenant or a group"
+      description: "Ends the one pause that the request names. Without `tenant` or `group`, that is the pause of the whole topic. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1664,7 +1664,7 @@ paths:
     post:
       operationId: "queue.drop"
       summary: "Delete a topic"
-      description: "Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is deleted too. The request also succeeds if the topic does not exist.\n\nPermission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Deletes a topic with its messages, dead-letter queue, job history, settings, plans and pauses, and discards the messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is deleted too. The request also succeeds if the topic does not exist.\n\nPermission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1878,6 +1878,7 @@ paths:
                 progress:
                   percent: 50
                 result: "sent"
+                revision: "5d1c0e7a92b4f368"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.job.reply"
@@ -1887,7 +1888,7 @@ paths:
     post:
       operationId: "queue.progress"
       summary: "Report the progress of a job"
-      description: "Records a progress value for `queue.job` to return. The value is stored only if the topic has `keep_ms` set. This does not extend the visibility timeout.\n\nPermission: `queue.progress`. Built-in roles: `admin`, `app`."
+      description: "Records a progress value for `queue.job` to return. Unless the topic has `keep_ms` set, the value is kept only until the job ends. This does not extend the visibility timeout.\n\nPermission: `queue.progress`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -4727,6 +4728,206 @@ paths:
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/jobset.hashes.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/plan:
+    post:
+      operationId: "queue.plan"
+      summary: "Set the limits of a tenant"
+      description: "Replaces the whole plan of a tenant, and creates the topic if necessary. Without any limit, it removes the plan. The limits of the whole topic still apply. A change does not return the deliveries that the tenant has used.\n\nPermission: `queue.plan`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.plan"
+            example:
+              topic: "mail"
+              tenant: "acme"
+              rate_max: 600
+              rate_period_ms: 60000
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.plan"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.plan.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.plan.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/controls:
+    post:
+      operationId: "queue.controls"
+      summary: "List plans and pauses"
+      description: "Lists the paused groups of a topic, and then its tenants with a plan or a pause, each sorted by name. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.controls`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.controls"
+            example:
+              topic: "mail"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.controls"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.controls.reply"
+              example:
+                controls:
+                  -
+                    tenant: "acme"
+                    rate_max: 600
+                    rate_period_ms: 60000
+                    paused: false
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.controls.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/groups:
+    post:
+      operationId: "queue.groups"
+      summary: "List blocked ordering groups"
+      description: "Lists the ordering groups whose first message is in flight, paused or delayed, by the age of that message. A request examines a bounded part of the topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after the first request are left out. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.groups`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.groups"
+            example:
+              topic: "hooks"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.groups"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.groups.reply"
+              example:
+                groups:
+                  -
+                    group: "endpoint-7"
+                    id: "mag7rrqpt4kjmdof34ahahox4oi"
+                    state: "delayed"
+                    reason: "HTTP 503"
+                    messages: 399
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.groups.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/remove:
+    post:
+      operationId: "queue.remove"
+      summary: "Delete the messages of a tenant or a group"
+      description: "Deletes messages as `queue.delete` does, oldest first. A request examines a bounded part of the topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after the first request are left out. Messages that wait in outboxes stay. The request also succeeds if the topic does not exist.\n\nPermission: `queue.remove`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.remove"
+            example:
+              topic: "mail"
+              tenant: "acme"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.remove"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.remove.reply"
+              example:
+                ok: true
+                count: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.remove.reply"
         default:
           "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
@@ -7626,8 +7827,18 @@ components:
                       - "queued"
                       - "acked"
                       - "window"
-                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
                     default: "queued"
+                  replace:
+                    type: "boolean"
+                    description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                    default: false
+                  delay_max_ms:
+                    type: "integer"
+                    format: "int64"
+                    minimum: 1
+                    maximum: 2592000000
+                    description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
                 additionalProperties: false
                 required:
                   - "key"
@@ -7711,8 +7922,18 @@ components:
                 - "queued"
                 - "acked"
                 - "window"
-              description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+              description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
               default: "queued"
+            replace:
+              type: "boolean"
+              description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+              default: false
+            delay_max_ms:
+              type: "integer"
+              format: "int64"
+              minimum: 1
+              maximum: 2592000000
+              description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
           additionalProperties: false
           required:
             - "key"
@@ -7889,6 +8110,9 @@ components:
         duplicate:
           type: "boolean"
           description: "With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or `unique`. Otherwise absent."
+        replaced:
+          type: "boolean"
+          description: "With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent."
         results:
           type: "array"
           items:
@@ -7900,10 +8124,13 @@ components:
               duplicate:
                 type: "boolean"
                 description: "Whether the message was a duplicate."
+              replaced:
+                type: "boolean"
+                description: "True if a waiting job took the data. Otherwise absent."
             required:
               - "id"
               - "duplicate"
-          description: "With `report_duplicates` and `messages`: one result per message."
+          description: "With `messages`, and `report_duplicates` or `unique.replace`: one result per message."
         added:
           type: "integer"
           format: "int64"
@@ -7960,7 +8187,7 @@ components:
           description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
         group_batch:
           type: "boolean"
-          description: "With `max`, deliver several messages of an ordering group together, in order. It has no effect on a topic with delivery limits."
+          description: "With `max`, deliver several messages of an ordering group together, in order. It has no effect on a topic with delivery limits, or on a tenant with a plan."
           default: false
         details:
           type: "boolean"
@@ -7968,7 +8195,7 @@ components:
           default: false
         report_failures:
           type: "boolean"
-          description: "Add `failures` to each delivery."
+          description: "Add `failures` and `published_at` to each delivery."
           default: false
         client:
           type: "string"
@@ -8051,7 +8278,7 @@ components:
         published_at:
           type: "integer"
           format: "int64"
-          description: "With `details`: Unix time of the publish in milliseconds."
+          description: "With `details` or `report_failures`: Unix time of the publish in milliseconds."
         first_delivered_at:
           type: "integer"
           format: "int64"
@@ -8073,6 +8300,9 @@ components:
         jobset:
           type: "string"
           description: "Name of the job set that the message was added to, if any."
+        is_final:
+          type: "boolean"
+          description: "True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent."
         messages:
           type: "array"
           items:
@@ -8115,7 +8345,7 @@ components:
               published_at:
                 type: "integer"
                 format: "int64"
-                description: "With `details`: Unix time of the publish in milliseconds."
+                description: "With `details` or `report_failures`: Unix time of the publish in milliseconds."
               first_delivered_at:
                 type: "integer"
                 format: "int64"
@@ -8137,6 +8367,9 @@ components:
               jobset:
                 type: "string"
                 description: "Name of the job set that the message was added to, if any."
+              is_final:
+                type: "boolean"
+                description: "True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent."
             required:
               - "id"
               - "message_id"
@@ -8229,8 +8462,18 @@ components:
                       - "queued"
                       - "acked"
                       - "window"
-                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
                     default: "queued"
+                  replace:
+                    type: "boolean"
+                    description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                    default: false
+                  delay_max_ms:
+                    type: "integer"
+                    format: "int64"
+                    minimum: 1
+                    maximum: 2592000000
+                    description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
                 additionalProperties: false
                 required:
                   - "key"
@@ -8598,7 +8841,17 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Return only the message with this message ID or delivery ID."
+          description: "Return only the message with this message ID or delivery ID. Not allowed with `group`."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only the messages of this tenant. A request examines a bounded part of the topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after the first request are left out. Not allowed with `id`."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only the messages of this ordering group. Not allowed with `tenant`."
         dead:
           type: "boolean"
           description: "Browse the topic's dead-letter queue instead."
@@ -8626,7 +8879,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
+          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
         report_failures:
           type: "boolean"
           description: "Add `failures` and `alone` to each message."
@@ -8823,7 +9076,7 @@ components:
           description: "Size of the messages in bytes, including per-message overhead."
         paused:
           type: "boolean"
-          description: "Whether delivery is paused."
+          description: "Whether delivery from the whole topic is paused."
         visibility_ms:
           type: "integer"
           format: "int64"
@@ -8867,15 +9120,23 @@ components:
         rate_max:
           type: "integer"
           format: "int64"
-          description: "Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0."
+          description: "Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Absent if 0."
+        rate_period_ms:
+          type: "integer"
+          format: "int64"
+          description: "Period of `rate_max`. In milliseconds. Absent if 1000."
         tenant_in_flight_max:
           type: "integer"
           format: "int64"
-          description: "Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0."
+          description: "Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no limit. Absent if 0."
         tenant_rate_max:
           type: "integer"
           format: "int64"
-          description: "Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0."
+          description: "Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means no limit. Absent if 0."
+        tenant_rate_period_ms:
+          type: "integer"
+          format: "int64"
+          description: "Period of `tenant_rate_max`. In milliseconds. Absent if 1000."
         retry_jitter_ms:
           type: "integer"
           format: "int64"
@@ -8899,6 +9160,18 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of named tenants that have messages. Absent if 0."
+        plans:
+          type: "integer"
+          format: "int64"
+          description: "Number of tenants with a plan. Absent if 0."
+        pauses:
+          type: "integer"
+          format: "int64"
+          description: "Number of paused tenants and groups. Absent if 0."
+        resume_at:
+          type: "integer"
+          format: "int64"
+          description: "When that pause ends, in Unix milliseconds. Absent if it has no end."
         sqs:
           type: "string"
           description: "`standard` or `fifo` if the topic is an SQS queue. Otherwise absent."
@@ -8935,6 +9208,11 @@ components:
             minLength: 1
             maxLength: 512
           description: "Message or delivery IDs. Each one succeeds or fails separately."
+        unique_key:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Instead of `id`: the unique key that the job holds in `topic`. A debounced job that it waits for is deleted too. Requires `topic`. Not allowed with `id`."
         topic:
           type: "string"
           minLength: 1
@@ -8942,7 +9220,7 @@ components:
           description: "Fail with `invalid` unless every message belongs to this topic."
         dead:
           type: "boolean"
-          description: "Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this protects a job that was redriven meanwhile."
+          description: "Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this protects a job that was redriven meanwhile. Not allowed with `unique_key`."
           default: false
         client:
           type: "string"
@@ -8985,6 +9263,9 @@ components:
             -
               required:
                 - "ids"
+            -
+              required:
+                - "unique_key"
     queue.delete.reply:
       type: "object"
       properties:
@@ -9191,6 +9472,14 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of sealed job sets with pending jobs. Absent if 0."
+        plans:
+          type: "integer"
+          format: "int64"
+          description: "Number of tenants with a plan. Absent if 0."
+        pauses:
+          type: "integer"
+          format: "int64"
+          description: "Number of paused tenants and groups. Absent if 0."
         durability:
           type: "string"
           description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."
@@ -9278,19 +9567,31 @@ components:
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new topic."
+          description: "Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Default: 0 for a new topic."
+        rate_period_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1000
+          maximum: 86400000
+          description: "Period of `rate_max`. In milliseconds. Default: 1000 for a new topic."
         tenant_in_flight_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new topic."
+          description: "Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no limit. Default: 0 for a new topic."
         tenant_rate_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic."
+          description: "Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means no limit. Default: 0 for a new topic."
+        tenant_rate_period_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1000
+          maximum: 86400000
+          description: "Period of `tenant_rate_max`. In milliseconds. Default: 1000 for a new topic."
         retry_jitter_ms:
           type: "integer"
           format: "int64"
@@ -9351,6 +9652,22 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Pause only this tenant. Its first message in an ordering group blocks that group."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Pause only this ordering group. Not allowed with `tenant`."
+        for_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 31536000000
+          description: "The pause ends after this many milliseconds. Default: until `queue.resume`."
         client:
           type: "string"
           minLength: 1
@@ -9400,6 +9717,16 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "End the pause of this tenant."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "End the pause of this ordering group. Not allowed with `tenant`."
         client:
           type: "string"
           minLength: 1
@@ -9527,7 +9854,7 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately, unless `to` is another topic."
+          description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately, unless `to` is another topic. Not allowed with `group`."
         data:
           description: "New body for the one message in `ids`: any job that is not in flight. It becomes ready, and keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This also needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         data_base64:
@@ -9537,6 +9864,21 @@ components:
         data_json:
           type: "string"
           description: "JSON text in place of `data`. msgpack only."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Move only the dead letters of this tenant. A request examines a bounded part of the topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after the first request are left out. If the destination is full and nothing was moved, the request fails with `busy`. Not allowed with `ids`."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Move only the dead letters of this ordering group, in the same way. Not allowed with `tenant`."
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "With `tenant` or `group`: the `after` value of the previous response. Requires `tenant` or `group`."
         client:
           type: "string"
           minLength: 1
@@ -9583,6 +9925,9 @@ components:
         more:
           type: "boolean"
           description: "True if the request stopped early because loading messages from disk took half of its `deadline_ms`. Send a new request to move the rest."
+        after:
+          type: "string"
+          description: "With `tenant` or `group`: pass it as `after` to continue. Absent at the end."
       required:
         - "ok"
         - "count"
@@ -9909,6 +10254,11 @@ components:
           minLength: 1
           maxLength: 512
           description: "Message ID or delivery ID."
+        unique_key:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Instead of `id`: the unique key that the job holds in `topic`. Requires `topic`. Not allowed with `id`."
         topic:
           type: "string"
           minLength: 1
@@ -9920,6 +10270,11 @@ components:
           minimum: 0
           maximum: 60000
           description: "Respond when the job is `done`, `dead` or `removed`, or with its current state after this many milliseconds. Without `keep_ms`, a job that ends is `not_found`."
+        after_revision:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "With `wait_ms`: also respond as soon as the job's `revision` differs from this. Requires `wait_ms`."
         client:
           type: "string"
           minLength: 1
@@ -9951,11 +10306,22 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      required:
-        - "id"
+      description: "Pass exactly one of `id` and `unique_key`."
+      allOf:
+        -
+          oneOf:
+            -
+              required:
+                - "id"
+            -
+              required:
+                - "unique_key"
     queue.job.reply:
       type: "object"
       properties:
+        id:
+          type: "string"
+          description: "Message ID. Present if the request had `unique_key`."
         topic:
           type: "string"
           description: "Topic of the message."
@@ -10000,6 +10366,9 @@ components:
           type: "string"
           contentEncoding: "base64"
           description: "Raw bytes in place of `result`. JSON only."
+        revision:
+          type: "string"
+          description: "An opaque string that changes with `state`, `attempts` and `progress`."
         tries:
           type: "array"
           items:
@@ -10375,6 +10744,11 @@ components:
           maximum: 1000
           description: "Maximum number of tenants to return."
           default: 100
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only this tenant."
         client:
           type: "string"
           minLength: 1
@@ -13787,8 +14161,18 @@ components:
                     - "queued"
                     - "acked"
                     - "window"
-                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
                   default: "queued"
+                replace:
+                  type: "boolean"
+                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  default: false
+                delay_max_ms:
+                  type: "integer"
+                  format: "int64"
+                  minimum: 1
+                  maximum: 2592000000
+                  description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
               additionalProperties: false
               required:
                 - "key"
@@ -13891,8 +14275,18 @@ components:
                     - "queued"
                     - "acked"
                     - "window"
-                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
                   default: "queued"
+                replace:
+                  type: "boolean"
+                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  default: false
+                delay_max_ms:
+                  type: "integer"
+                  format: "int64"
+                  minimum: 1
+                  maximum: 2592000000
+                  description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
               additionalProperties: false
               required:
                 - "key"
@@ -14009,8 +14403,18 @@ components:
                     - "queued"
                     - "acked"
                     - "window"
-                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                  description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it is always `acked`."
                   default: "queued"
+                replace:
+                  type: "boolean"
+                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  default: false
+                delay_max_ms:
+                  type: "integer"
+                  format: "int64"
+                  minimum: 1
+                  maximum: 2592000000
+                  description: "With `replace`: the job is due at most this many milliseconds after its first publish that was not delivered. It must be at least the message's delay. Requires `replace`."
               additionalProperties: false
               required:
                 - "key"
@@ -15270,6 +15674,374 @@ components:
           description: "Cursor for the next page. Absent on the last page."
       required:
         - "hashes"
+    queue.plan:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the tenant. It need not have messages."
+        in_flight_max:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000000
+          description: "Maximum number of its messages in flight. Default: the topic's `tenant_in_flight_max`."
+        rate_max:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000000
+          description: "Maximum deliveries per `rate_period_ms`. Default: the topic's `tenant_rate_max`."
+        rate_period_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1000
+          maximum: 86400000
+          description: "Period of `rate_max` in milliseconds. Requires `rate_max`. Default: 1000."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "tenant"
+    queue.plan.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
+    queue.controls:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only the entry of this tenant. Not allowed with `after`."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only the entry of this ordering group. Not allowed with `tenant`."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of entries to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 519
+          description: "Cursor: the `after` value of the previous response. Not allowed with `group`."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.controls.reply:
+      type: "object"
+      properties:
+        controls:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              tenant:
+                type: "string"
+                description: "Name of the tenant. Absent for a group."
+              group:
+                type: "string"
+                description: "Name of the ordering group. Absent for a tenant."
+              in_flight_max:
+                type: "integer"
+                format: "int64"
+                description: "The plan's limit on messages in flight, if it has one."
+              rate_max:
+                type: "integer"
+                format: "int64"
+                description: "The plan's deliveries per period, if it has a rate."
+              rate_period_ms:
+                type: "integer"
+                format: "int64"
+                description: "Period of `rate_max` in milliseconds. Present with it."
+              paused:
+                type: "boolean"
+                description: "Whether it is paused."
+              resume_at:
+                type: "integer"
+                format: "int64"
+                description: "When the pause ends, in Unix milliseconds. Absent if it has no end."
+            required:
+              - "paused"
+          description: "The entries."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "controls"
+    queue.groups:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of groups to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cursor: the `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.groups.reply:
+      type: "object"
+      properties:
+        groups:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              group:
+                type: "string"
+                description: "Name of the group."
+              id:
+                type: "string"
+                description: "Message ID of its first message."
+              state:
+                type: "string"
+                description: "`in_flight`, `paused` (the group, or the tenant of that message) or `delayed`. The first that applies is shown."
+              reason:
+                type: "string"
+                description: "Reason for the last failure of that message, if one was given."
+              tenant:
+                type: "string"
+                description: "Tenant of that message, if it has one."
+              messages:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages in the group, counted up to 1,000."
+            required:
+              - "group"
+              - "id"
+              - "state"
+              - "messages"
+          description: "The groups."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "groups"
+    queue.remove:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Delete the messages of this tenant."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Delete the messages of this ordering group. Not allowed with `tenant`."
+        state:
+          type: "string"
+          enum:
+            - "ready"
+            - "delayed"
+            - "in_flight"
+          description: "Delete only messages in this state."
+        dead:
+          type: "boolean"
+          description: "Delete from the topic's dead-letter queue instead."
+          default: false
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of messages that this request deletes."
+          default: 1000
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "The `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+      description: "Pass exactly one of `tenant` and `group`."
+      allOf:
+        -
+          oneOf:
+            -
+              required:
+                - "tenant"
+            -
+              required:
+                - "group"
+    queue.remove.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        count:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages that this request deleted."
+        after:
+          type: "string"
+          description: "Pass it as `after` to continue. Absent at the end."
+      required:
+        - "ok"
+        - "count"
     FoundTopic:
       type: "object"
       properties:

@@ -22,6 +22,7 @@
     CLI_OPTION(FIELD, flag, "", kind, name, value, text)
 #define CLI_UNIT_DURATION(text)       SPAN, "TIME", text
 #define CLI_UNIT_DURATION_LIMIT(text) SPAN, "TIME", text
+#define CLI_UNIT_PERIOD(text)         SPAN, "TIME", text " Default: 1s."
 #define CLI_UNIT_COUNT_LIMIT(text)    COUNT_LIMIT, "N", text " `none` removes the limit."
 #define CLI_UNIT_BYTES_LIMIT(text)    SIZE_LIMIT, "SIZE", text " `none` removes the limit."
 

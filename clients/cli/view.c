@@ -20,6 +20,7 @@ enum { LABEL_WIDTH = 16, TABLES_MAX = 3 };
         key, label, CELL_##kind                                                            \
     }
 #define LABEL_CLI(sharing, flag, label) label
+#define CELL_PERIOD                     CELL_DURATION
 #define SETTING(FIELD, name, unit, initial, range, since, cli, ...)                        \
     {#name, LABEL_##cli, CELL_##unit},
 

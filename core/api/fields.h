@@ -56,7 +56,7 @@ enum rk_field_kind {
     RK_KIND_MESSAGES,  /* bounds are the number of messages */
     RK_KIND_RESOURCES, /* bounds are the number of locks */
     RK_KIND_HEADERS,   /* bounds are the number of pairs */
-    RK_KIND_UNIQUE,    /* {key, scope} */
+    RK_KIND_UNIQUE,    /* {key, scope, replace, delay_max_ms} */
     RK_KIND_DUE,       /* internal */
     RK_KIND_POSITION,  /* text of a position; bounds are bytes */
     RK_KIND_MESSAGE,   /* a pointer to one message with its topic */

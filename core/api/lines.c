@@ -1,6 +1,10 @@
-/* Lines of lists that several groups have a part in. */
+/* What a node computes from the lines of responses. */
 #include "api/reply.h"
 
+#include "base/hash.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static uint64_t backlog_of(const struct rk_topic_stats *stats)
@@ -57,6 +61,8 @@ void rk_topic_stats_merge(struct rk_topic_stats *sum, const struct rk_topic_stat
     sum->unrouted += part->unrouted;
     sum->jobsets_open += part->jobsets_open;
     sum->jobsets_running += part->jobsets_running;
+    sum->plans += part->plans;
+    sum->pauses += part->pauses;
 }
 
 void rk_cache_stats_merge(struct rk_cache_stats *sum, const struct rk_cache_stats *part)
@@ -85,4 +91,14 @@ uint32_t rk_cache_lines_sort(struct rk_cache_line *lines, uint32_t count, uint64
     }
     qsort(lines, kept, sizeof(*lines), cache_compare);
     return kept > most ? (uint32_t)most : kept;
+}
+
+struct rk_slice rk_job_revision(char out[static RK_REVISION_SIZE],
+                                const struct rk_job_out *job)
+{
+    uint64_t hash =
+        rk_hash_mix(rk_hash_seeded(job->state, job->attempts),
+                    rk_hash_seeded(job->progress.bytes, job->progress.encoding));
+    (void)snprintf(out, RK_REVISION_SIZE, "%016" PRIx64, hash);
+    return rk_slice_of_string(out);
 }

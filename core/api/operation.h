@@ -28,7 +28,7 @@ enum rk_group_kind {
     RK_GROUP_NONE,  /* served by the node itself, or proposed to a group that it chooses */
     RK_GROUP_ZERO,  /* sessions, locks, cluster */
     RK_GROUP_TOPIC, /* slot of `topic`; without a topic, like ALL */
-    RK_GROUP_ID,    /* slot in the message or delivery ID; a batch is split by group */
+    RK_GROUP_ID,    /* slot in the ID, or else of `topic`; a batch is split by group */
     RK_GROUP_KEY,   /* slot of `key`; a batch is split by group */
     RK_GROUP_NAME,  /* slot of `name` */
     RK_GROUP_ALL,   /* every data group; the responses are merged */

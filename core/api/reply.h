@@ -70,6 +70,7 @@ struct rk_delivery_out {
     uint64_t failed_at;          /* peek: when it became a dead letter */
     bool alone;                  /* its deliveries keep timing out */
     bool last_attempt;           /* only with `alone` */
+    bool is_final;               /* a failure of this delivery makes it a dead letter */
     const void *blob; /* of base/containers/blob.h, in which the message lies; or NULL */
 };
 
@@ -79,6 +80,7 @@ struct rk_result {
     enum rk_status status;
     uint64_t version; /* of a keepalive: a fencing token */
     bool deleted;     /* of a publish: it was a duplicate */
+    bool replaced;    /* likewise: a waiting job took its data */
 };
 
 struct rk_entry_out { /* one line of a bulk cache.get */
@@ -101,6 +103,8 @@ struct rk_topic_stats {
     uint64_t unrouted;             /* published messages that matched no subscription */
     uint64_t subscriptions, tenants;
     uint64_t jobsets_open, jobsets_running;
+    uint64_t plans, pauses; /* of tenants and groups */
+    uint64_t resume_at;     /* ms since 1970 at which the topic's own pause ends, or 0 */
     struct rk_slice dead_topic;
 };
 
@@ -142,6 +146,11 @@ struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
     struct rk_value progress, result;
     struct rk_slice id; /* in queue.finished */
 };
+
+/* The `revision` of queue.job. Every node and engine computes the same text. */
+enum { RK_REVISION_SIZE = 17 };
+struct rk_slice rk_job_revision(char out[static RK_REVISION_SIZE],
+                                const struct rk_job_out *job);
 
 enum {
     RK_FINISHED_EXAMINED_MAX = 1024, /* records for one page of queue.finished */
@@ -197,6 +206,19 @@ struct rk_outbox_line {
 struct rk_tenant_line {
     struct rk_slice tenant; /* empty: the messages without a tenant */
     uint64_t ready, delayed, in_flight, bytes;
+};
+
+struct rk_control_line {
+    struct rk_slice tenant, group; /* one is set */
+    uint64_t in_flight_max, rate_max, rate_period_ms;
+    bool paused;
+    uint64_t resume_at; /* ms since 1970; 0: the pause has no end */
+};
+
+struct rk_group_line {
+    struct rk_slice group;
+    struct rk_slice id, state, reason, tenant; /* of its first message */
+    uint64_t messages;
 };
 
 struct rk_consumer_line {
@@ -268,6 +290,7 @@ struct rk_reply {
     bool touched;
     bool cancelled;
     bool created;
+    bool replaced;
     bool is_bulk;
     bool more; /* redrive: it stopped at the limit on bytes read from disk */
     uint8_t mode;
@@ -319,7 +342,11 @@ struct rk_reply {
     struct rk_jobset_line *jobsets;
     struct rk_member_line *members;
     uint32_t jobset_count, member_count;
-    struct rk_slice ending; /* of queue.watch; not in the log form: the broker sets it */
+    struct rk_control_line *controls;
+    struct rk_group_line *groups;
+    uint32_t control_count, group_count;
+    struct rk_slice revision; /* of queue.job; not in the log form: the broker sets it */
+    struct rk_slice ending;   /* of queue.watch; not in the log form: the broker sets it */
     struct rk_subscription_line *subscriptions;
     struct rk_outbox_line *outboxes;
     struct rk_tenant_line *tenants;
@@ -354,13 +381,21 @@ static inline struct rk_position rk_reply_position(const struct rk_reply *reply,
                                 reply->position_count};
 }
 
-/* Completes the response to a publish with `report_duplicates`, given a result per message.
- */
+/* Whether the response to a publish tells what became of each message. */
+static inline bool rk_publish_reports(const struct rk_request *request)
+{
+    for (uint32_t i = 0; !request->report_duplicates && i < request->message_count; i++)
+        if (request->messages[i].replaces) return true;
+    return request->report_duplicates;
+}
+
+/* Completes such a response, given a result per message. */
 static inline void rk_reply_duplicates(struct rk_reply *reply,
                                        const struct rk_request *request,
                                        struct rk_result *results)
 {
     reply->found = !request->is_bulk && results[0].deleted;
+    reply->replaced = !request->is_bulk && results[0].replaced;
     reply->results = results;
     reply->result_count = request->is_bulk ? request->message_count : 0;
 }

@@ -67,7 +67,7 @@ SHAPE(delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, first_delivered_at, SET),
       DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
       DELIVERY(BOOL, last_attempt, SET), DELIVERY(U32, failures, SET),
-      DELIVERY(TEXT, jobset, SET));
+      DELIVERY(TEXT, jobset, SET), DELIVERY(BOOL, is_final, SET));
 SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
       DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
@@ -83,7 +83,8 @@ SHAPE(ok_line, rk_result, RESULT_ID, RESULT(IS_OK, status, "ok", ALWAYS), RESULT
 SHAPE(delete_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "deleted", ALWAYS),
       RESULT_CODE);
 SHAPE(held_line, rk_result, RESULT(U64, version, "fence", ALWAYS));
-SHAPE(publish_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "duplicate", ALWAYS));
+SHAPE(publish_line, rk_result, RESULT_ID, RESULT(BOOL, deleted, "duplicate", ALWAYS),
+      RESULT(BOOL, replaced, "replaced", SET));
 SHAPE(key_line, rk_result, RESULT(TEXT, id, "key", ALWAYS),
       RESULT(BOOL, deleted, "deleted", ALWAYS), RESULT(U64, version, "version", SET),
       RESULT_CODE);
@@ -106,6 +107,7 @@ GROWN_SHAPE(entry, rk_entry_out, 1, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found,
 #define TOPIC_OUTBOX            TOPIC_SET(U64, outbox), TOPIC_SET(U64, outbox_bytes)
 #define TOPIC_ROUTES            TOPIC_SET(U64, subscriptions), TOPIC_SET(U64, tenants)
 #define TOPIC_JOBSETS           TOPIC_SET(U64, jobsets_open), TOPIC_SET(U64, jobsets_running)
+#define TOPIC_CONTROLS          TOPIC_SET(U64, plans), TOPIC_SET(U64, pauses)
 /* A setting that the first release lacks is left out while it is 0. */
 #define SHOWN_SETTING(FIELD, member, unit, initial, range, since, ...)                     \
     {.name = #member,                                                                      \
@@ -115,9 +117,9 @@ GROWN_SHAPE(entry, rk_entry_out, 1, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found,
      .when = RK_TOPIC_SETTING_##since == 1 ? RK_WHEN_ALWAYS : RK_WHEN_SET},
 SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC(BOOL, paused),
       RK_TOPIC_SETTINGS(SHOWN_SETTING) TOPIC_SET(TEXT, dead_topic), TOPIC_OUTBOX,
-      TOPIC_ROUTES);
+      TOPIC_ROUTES, TOPIC_CONTROLS, TOPIC_SET(U64, resume_at));
 SHAPE(topic_counts, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS, TOPIC_OUTBOX,
-      TOPIC_SET(U64, unrouted), TOPIC_JOBSETS);
+      TOPIC_SET(U64, unrouted), TOPIC_JOBSETS, TOPIC_CONTROLS);
 
 #define RIGHT(kind, member, when) PART_OF(rk_right_out, kind, member, #member, when)
 #define RIGHT_TIMES                                                                        \
@@ -210,6 +212,17 @@ SHAPE(tenant_line, rk_tenant_line, TENANT(TEXT, tenant, ALWAYS), TENANT(U64, rea
       TENANT(U64, delayed, ALWAYS), TENANT(U64, in_flight, ALWAYS),
       TENANT(U64, bytes, ALWAYS));
 
+#define CONTROL(kind, member, when) PART_OF(rk_control_line, kind, member, #member, when)
+SHAPE(control_line, rk_control_line, CONTROL(TEXT, tenant, SET), CONTROL(TEXT, group, SET),
+      CONTROL(U64, in_flight_max, SET), CONTROL(U64, rate_max, SET),
+      CONTROL(U64, rate_period_ms, SET), CONTROL(BOOL, paused, ALWAYS),
+      CONTROL(U64, resume_at, SET));
+
+#define GROUP(kind, member, when) PART_OF(rk_group_line, kind, member, #member, when)
+SHAPE(group_line, rk_group_line, GROUP(TEXT, group, ALWAYS), GROUP(TEXT, id, ALWAYS),
+      GROUP(TEXT, state, ALWAYS), GROUP(TEXT, reason, SET), GROUP(TEXT, tenant, SET),
+      GROUP(U64, messages, ALWAYS));
+
 #define CONSUMER(kind, member, when) PART_OF(rk_consumer_line, kind, member, #member, when)
 SHAPE(consumer_line, rk_consumer_line, CONSUMER(TEXT, consumer, ALWAYS),
       CONSUMER(TEXT, address, SET), CONSUMER(U64, waiting, ALWAYS),
@@ -276,27 +289,32 @@ GROWN_SHAPE(log_listed, rk_listed, 4, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
             LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
-GROWN_SHAPE(log_delivery, rk_delivery_out, 11, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 12, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
             DELIVERY(U64, due_at, SET), DELIVERY(U64, first_delivered_at, SET),
             DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
             DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET),
-            DELIVERY(U32, failures, SET), DELIVERY(TEXT, jobset, SET));
-SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
-      RESULT(U64, version, "version", ALWAYS), RESULT(BOOL, deleted, "deleted", ALWAYS));
+            DELIVERY(U32, failures, SET), DELIVERY(TEXT, jobset, SET),
+            DELIVERY(BOOL, is_final, SET));
+GROWN_SHAPE(log_result, rk_result, 1, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
+            RESULT(U64, version, "version", ALWAYS),
+            RESULT(BOOL, deleted, "deleted", ALWAYS),
+            RESULT(BOOL, replaced, "replaced", SET));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 #define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
-GROWN_SHAPE(topic_all, rk_topic_stats, 13, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
+GROWN_SHAPE(topic_all, rk_topic_stats, 18, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
             SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),
             SETTING(retry_max_ms), SETTING(dedup_ms), SETTING(ttl_ms),
             SETTING(messages_max), SETTING(bytes_max), TOPIC_OUTBOX,
             TOPIC_SET(U64, unrouted), TOPIC_ROUTES, SETTING(in_flight_max),
             SETTING(rate_max), SETTING(tenant_in_flight_max), SETTING(tenant_rate_max),
-            TOPIC_SET(TEXT, dead_topic), SETTING(retry_jitter_ms), TOPIC_JOBSETS);
+            TOPIC_SET(TEXT, dead_topic), SETTING(retry_jitter_ms), TOPIC_JOBSETS,
+            SETTING(rate_period_ms), SETTING(tenant_rate_period_ms), TOPIC_CONTROLS,
+            TOPIC_SET(U64, resume_at));
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);
@@ -309,7 +327,9 @@ SHAPE(log_further, rk_reply, LOG(BOOL, created), LOG_INLINE(jobset, jobset_line)
       LOG_LIST(jobsets, jobset_count, jobset_line),
       LOG_LIST(members, member_count, member_line),
       LOG_LIST(finished, finished_count, finished_line), LOG(U32, fingerprint),
-      LOG(STRINGS, tags));
+      LOG(STRINGS, tags), LOG(BOOL, replaced),
+      LOG_LIST(controls, control_count, control_line),
+      LOG_LIST(groups, group_count, group_line));
 static const struct rk_part reply_log_parts[] = {
     LOG(BOOL, granted),
     LOG(BOOL, ok),

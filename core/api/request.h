@@ -137,11 +137,13 @@ struct rk_message_in {
     struct rk_slice publish_id;
     struct rk_slice unique_key;
     uint8_t unique_scope; /* enum rk_unique_scope */
+    bool replaces;        /* it is debounced: see api/contracts/debounce.h */
     uint8_t priority;     /* 0-9, 9 first */
     struct rk_slice group;
     uint64_t delay_ms;
-    uint64_t deliver_at; /* ms since 1970 in calendar time; 0: unset */
-    uint64_t ttl_ms;     /* 0: the topic's */
+    uint64_t deliver_at;   /* ms since 1970 in calendar time; 0: unset */
+    uint64_t ttl_ms;       /* 0: the topic's */
+    uint64_t delay_max_ms; /* with `replaces`; 0: no limit */
     struct rk_headers headers;
     struct rk_slice tenant;
     struct rk_slice topic;  /* the destination of an item of queue.ack {publish} */
@@ -250,6 +252,9 @@ struct rk_request {
     struct rk_slice cron;
     struct rk_slice timezone;
     struct rk_slice jobset;
+    struct rk_slice tenant, group; /* the selector: see api/contracts/selection.h */
+    struct rk_slice unique_key;    /* names a job of `topic`, instead of `id` */
+    struct rk_slice after_revision;
 
     /* Lists. */
     struct rk_strings ids;   /* the single form `id` is decoded into ids too */
@@ -292,6 +297,7 @@ struct rk_request {
     uint64_t fill_ms;
     uint64_t takeover_ms;
     uint64_t stuck_ms;
+    uint64_t for_ms;
     uint64_t fence;
     uint64_t if_version;
     uint64_t target_seq;
@@ -367,6 +373,11 @@ static inline bool rk_request_needs_cache_ttl(const struct rk_request *request)
         if (request->entries[i].tags.count != 0 && request->entries[i].ttl_ms == 0)
             return true;
     return request->tags.count != 0 && request->ttl_ms == 0;
+}
+
+static inline bool rk_request_has_selector(const struct rk_request *request)
+{
+    return request->tenant.size != 0 || request->group.size != 0;
 }
 
 /* Whether it is a redrive that gives its message new data. */

@@ -30,6 +30,7 @@ struct rk_conflict {
 };
 struct rk_conflict rk_request_conflict(const struct rk_request *request);
 struct rk_conflict rk_message_conflict(const struct rk_message_in *message);
+struct rk_conflict rk_unique_conflict(const struct rk_message_in *message);
 /* Checks a decoded set of fields against the operation's rules. RK_EUNSUPPORTED: one has no
  * rule, so a newer version wrote it. RK_EPROTO: a required field is missing, or both the
  * single and the plural form are. */

@@ -4,6 +4,7 @@
 #ifndef RK_API_REQUEST_RULES_PRIVATE_H
 #define RK_API_REQUEST_RULES_PRIVATE_H
 
+#include "api/contracts/selection.h"
 #include "api/jobset.h"
 #include "api/rights.h"
 #include "api/table.h"
@@ -108,6 +109,9 @@ static const struct rk_field_rule entry_rules[] = {
 static const struct rk_field_rule unique_rules[] = {
     RK_NAME(UNIQUE_KEY, RK_RULE_REQUIRED),
     RK_WORD(UNIQUE_SCOPE, 0, RK_UNIQUE_QUEUED),
+    RK_BOOL(UNIQUE_REPLACE, 0, false, .version = 25),
+    RK_UINT(UNIQUE_DELAY_MAX_MS, 0, 1, RK_MONTH_MS, 0, .version = 25,
+            RK_NEEDS(UNIQUE_REPLACE)),
 };
 
 #define UNWRAP(...) __VA_ARGS__

@@ -264,6 +264,11 @@ struct rk_conflict rk_message_conflict(const struct rk_message_in *message)
     return find_conflict(message_rules, COUNT_OF(message_rules), RK_OWNER_MESSAGE, message);
 }
 
+struct rk_conflict rk_unique_conflict(const struct rk_message_in *message)
+{
+    return find_conflict(unique_rules, COUNT_OF(unique_rules), RK_OWNER_MESSAGE, message);
+}
+
 RK_TEMPLATE enum rk_status check_fields(const struct rk_field_rule *rules, uint32_t count,
                                         const uint64_t fields[RK_FIELD_WORDS])
 {
@@ -329,6 +334,8 @@ static uint32_t version_of(const struct rk_request *request, struct rk_rules lis
     for (uint32_t i = 0; i < list.count; i++) {
         const struct rk_field_rule *rule = &list.rules[i];
         if (rule->version > version && uses_rule(request, rule)) version = rule->version;
+        if (rule->field == RK_FIELD_UNIQUE && uses_rule(request, rule))
+            version = version_of(request, rk_rules_unique, version);
     }
     return version;
 }

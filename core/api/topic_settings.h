@@ -2,6 +2,7 @@
 #ifndef RK_API_TOPIC_SETTINGS_H
 #define RK_API_TOPIC_SETTINGS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "api/topic_settings.def"
@@ -13,6 +14,24 @@
 struct rk_topic_settings {
     RK_TOPIC_SETTINGS(RK_TOPIC_SETTING_MEMBER)
 };
+
+enum { RK_PERIOD_DEFAULT_MS = 1000, RK_PERIOD_MAX_MS = 86400000 };
+
+/* A rate's period as it is stored, and back. */
+static inline uint64_t rk_period_stored(uint64_t period_ms)
+{
+    return period_ms != RK_PERIOD_DEFAULT_MS ? period_ms : 0;
+}
+
+static inline uint64_t rk_period_ms(uint64_t stored)
+{
+    return stored != 0 ? stored : RK_PERIOD_DEFAULT_MS;
+}
+
+static inline bool rk_period_is_valid(uint64_t stored)
+{
+    return stored == 0 || (stored > RK_PERIOD_DEFAULT_MS && stored <= RK_PERIOD_MAX_MS);
+}
 
 enum { RK_TOPIC_SETTING_COUNT = sizeof(struct rk_topic_settings) / sizeof(uint64_t) };
 #endif

@@ -26,13 +26,14 @@ rk_library(rk_state
         queues/jobs/job_attempts.c queues/jobs/job_dead_topic.c queues/jobs/job_end.c
         queues/jobs/job_snapshot.c
         queues/jobs/jobs.c queues/jobs/jobs_read.c queues/jobs/jobs_topics.c queues/jobs/letters.c
-        queues/jobs/ties.c
+        queues/jobs/debounce.c queues/jobs/ties.c
         queues/operations/queues_admin.c queues/operations/queues_deliver.c
         queues/operations/queues_gone.c queues/operations/queues_publish.c
         queues/operations/queues_read.c queues/operations/queues_redrive.c
         queues/operations/queues_search.c queues/operations/queues_stats.c
-        queues/operations/unreceived.c
+        queues/operations/selection.c queues/operations/unreceived.c
         queues/outbox/outbox_queue.c queues/outbox/outbox_reads.c queues/outbox/queues_routes.c
+        queues/tenants/bucket.c queues/tenants/controls.c
         queues/tenants/flow.c queues/tenants/flow_read.c queues/tenants/flow_tenants.c
         jobsets/life.c jobsets/markers.c jobsets/members.c jobsets/reads.c jobsets/rows.c
         jobsets/table.c

@@ -1,18 +1,26 @@
-/* Rejects a message whose own TTL would end before it is due. This happens before the
- * log, so requests and schedules that are already stored apply as they did. */
+/* Rejects a message that would be due after its own TTL or its `delay_max_ms`. This happens
+ * before the log, so requests and schedules that are already stored apply as they did. */
 #include "broker/module.h"
 
 #include <inttypes.h>
 
-/* The error if a message would expire before it is due. False: there is none. */
-static bool expires_early(struct rk_reply *out, enum rk_op op,
-                          const struct rk_message_in *message, uint64_t now)
+/* The error if a message would be due too late. False: there is none. */
+static bool is_due_late(struct rk_reply *out, enum rk_op op,
+                        const struct rk_message_in *message, uint64_t now)
 {
-    if (message == NULL || message->ttl_ms == 0) return false;
+    if (message == NULL || (message->ttl_ms == 0 && message->delay_max_ms == 0))
+        return false;
     uint64_t delay_ms = message->delay_ms;
     if (message->deliver_at != 0)
         delay_ms = message->deliver_at > now ? message->deliver_at - now : 0;
-    if (delay_ms < message->ttl_ms) return false;
+    if (message->delay_max_ms != 0 && delay_ms > message->delay_max_ms) {
+        rk_broker_error(out, op, RK_EINVAL, "unique.delay_max_ms",
+                        "unique.delay_max_ms: %" PRIu64
+                        " must not be less than the %" PRIu64 " ms until deliver_at",
+                        message->delay_max_ms, delay_ms);
+        return true;
+    }
+    if (message->ttl_ms == 0 || delay_ms < message->ttl_ms) return false;
     rk_broker_error(out, op, RK_ERANGE, "ttl_ms",
                     "ttl_ms: the message would expire after %" PRIu64
                     " ms, but is due in %" PRIu64 " ms; add the delay to ttl_ms",
@@ -24,12 +32,12 @@ static bool check_messages(struct rk_reply *out, const struct rk_request *reques
                            uint64_t now)
 {
     for (uint32_t i = 0; i < request->message_count; i++)
-        if (expires_early(out, request->op, &request->messages[i], now)) return false;
+        if (is_due_late(out, request->op, &request->messages[i], now)) return false;
     /* The next steps of a job set are published at an unknown time, so only delay_ms
      * counts. */
-    return !expires_early(out, request->op, request->on_complete, UINT64_MAX) &&
-           !expires_early(out, request->op, request->on_success, UINT64_MAX) &&
-           !expires_early(out, request->op, request->on_abort, UINT64_MAX);
+    return !is_due_late(out, request->op, request->on_complete, UINT64_MAX) &&
+           !is_due_late(out, request->op, request->on_success, UINT64_MAX) &&
+           !is_due_late(out, request->op, request->on_abort, UINT64_MAX);
 }
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)

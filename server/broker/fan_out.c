@@ -58,9 +58,10 @@ static uint32_t print_subscribers(struct rk_buf *out, const struct rk_machine *m
     return count;
 }
 
-/* limit: the field that is rejected, or NULL for a pause. */
+/* `verb` says what to do with the subscribers instead. */
 static bool reject_control(struct rk_broker *broker, uint64_t number,
-                           const struct rk_request *request, const char *limit)
+                           const struct rk_request *request, const char *field,
+                           const char *subject, const char *verb)
 {
     const struct rk_machine *machine = rk_broker_definitions(broker);
     uint32_t count = rk_machine_subscription_count(machine, request->topic);
@@ -70,11 +71,11 @@ static bool reject_control(struct rk_broker *broker, uint64_t number,
     rk_buf_init(&names);
     uint32_t shown = print_subscribers(&names, machine, request);
     if (shown != 0 && shown < count) rk_buf_printf(&names, " and %u more", count - shown);
-    rk_broker_error(&error, request->op, RK_EINVAL, limit != NULL ? limit : "topic",
+    rk_broker_error(&error, request->op, RK_EINVAL, field,
                     "%s has no effect on a topic with subscriptions; %s its subscribers "
                     "instead%.*s",
-                    limit != NULL ? limit : "a pause", limit != NULL ? "limit" : "pause",
-                    (int)names.size, names.size != 0 ? (const char *)names.data : "");
+                    subject, verb, (int)names.size,
+                    names.size != 0 ? (const char *)names.data : "");
     rk_buf_fini(&names);
     rk_broker_respond(broker, number, &error);
     return true;
@@ -168,7 +169,9 @@ static void on_info(void *context, const struct rk_reply *reply)
         rk_held_continue(held, &rk_fan_out_module);
     else if (stats->paused)
         require_force(held, "is paused", "the pause would not apply");
-    else if (DELIVERY_LIMIT(&stats->settings) != NULL)
+    else if (stats->pauses != 0)
+        require_force(held, "has paused tenants or groups", "the pauses would not apply");
+    else if (DELIVERY_LIMIT(&stats->settings) != NULL || stats->plans != 0)
         require_force(held, "has limits on delivery", "they would not apply");
     else if (stats->in_flight != 0)
         reject_consumed(held);
@@ -193,11 +196,22 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     const char *limit = DELIVERY_LIMIT(request);
     switch (request->op) {
     case RK_OP_QUEUE_SUBSCRIBE: return check_subscription(set, number, request);
-    case RK_OP_QUEUE_PAUSE: return reject_control(set->broker, number, request, NULL);
+    case RK_OP_QUEUE_PAUSE:
+        return reject_control(set->broker, number, request, "topic", "a pause", "pause");
+    case RK_OP_QUEUE_PLAN:
+        return limit != NULL &&
+               reject_control(set->broker, number, request, "topic", "a plan", "limit");
     case RK_OP_QUEUE_CONFIGURE:
-        return limit != NULL && reject_control(set->broker, number, request, limit);
-    default: return reject_ids(set->broker, number, request);
+        return limit != NULL &&
+               reject_control(set->broker, number, request, limit, limit, "limit");
+    default: break;
     }
+    const char *field = request->tenant.size != 0       ? "tenant"
+                        : request->group.size != 0      ? "group"
+                        : request->unique_key.size != 0 ? "unique_key"
+                                                        : NULL;
+    return field != NULL ? reject_control(set->broker, number, request, field, field, "use")
+                         : reject_ids(set->broker, number, request);
 }
 
 static uint64_t tick(void *state)
@@ -224,7 +238,8 @@ const struct rk_broker_module rk_fan_out_module = {
     .close = rk_held_close,
     .operations = RK_BROKER_OPERATIONS(
         RK_OP_QUEUE_SUBSCRIBE, RK_OP_QUEUE_PAUSE, RK_OP_QUEUE_CONFIGURE, RK_OP_QUEUE_DELETE,
-        RK_OP_QUEUE_JOB, RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_WATCH, RK_OP_QUEUE_PEEK),
+        RK_OP_QUEUE_JOB, RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_WATCH, RK_OP_QUEUE_PEEK,
+        RK_OP_QUEUE_PLAN, RK_OP_QUEUE_REMOVE),
     .intercept = intercept,
     .dropped = rk_held_dropped,
     .tick = tick,

@@ -1,5 +1,5 @@
 /* queue.job and jobset.info with wait_ms, and queue.watch: they respond when a job or a set
- * has ended.
+ * has ended. With after_revision, queue.job also responds when the job has changed.
  *
  * A wait reads its job at the start, and again when the engine reports that job's end. An
  * event can be lost, for example with a connection to Redis, so waits also poll slowly.
@@ -50,9 +50,11 @@ struct wait {
     struct rk_list link;
     struct rk_heap_node timer;
     uint64_t end_ms;
-    uint64_t due_ms; /* of the next read; 0: the job has ended since the last one began */
+    uint64_t due_ms; /* of the next read; 0: the job has changed since the last one began */
     struct rk_job_out
         seen; /* the topic and the numbers of the last read that found the job */
+    struct rk_slice revision; /* the request's after_revision */
+    struct rk_slice id; /* of a job that was named by its key, once a read has found it */
     bool is_watch;
     bool is_polling;
 };
@@ -122,6 +124,13 @@ static void leave(struct wait *wait)
     rk_free(wait->job);
 }
 
+static bool has_changed(const struct wait *wait, const struct rk_job_out *job)
+{
+    char revision[RK_REVISION_SIZE];
+    return wait->revision.size != 0 &&
+           !rk_slice_is_equal(wait->revision, rk_job_revision(revision, job));
+}
+
 static bool has_state(const struct rk_reply *reply, const char *state)
 {
     return reply->status == RK_OK && reply->job != NULL &&
@@ -141,6 +150,7 @@ static bool is_final(const struct wait *wait, const struct rk_reply *reply)
     if (reply->jobset != NULL) return reply->jobset->ended_at != 0;
     /* The caller must not learn when a job outside its permissions ends. */
     if (!rk_scope_has_topic(wait->held.request.scope, reply->job->topic)) return true;
+    if (has_changed(wait, reply->job)) return true;
     /* A worker can still ack a dead letter. */
     return is_gone(reply) || (!wait->is_watch && has_state(reply, "dead"));
 }
@@ -168,6 +178,7 @@ static void respond(struct wait *wait, const struct rk_reply *read)
         wait->seen.state = rk_ending_text(ending);
         reply = (struct rk_reply){.op = RK_OP_QUEUE_JOB, .job = &wait->seen};
     }
+    if (wait->id.size != 0) reply.id = wait->id;
     leave(wait);
     rk_held_respond(&wait->held, &reply);
 }
@@ -193,6 +204,25 @@ static uint64_t pause_ms(const struct wait *wait, const struct rk_reply *reply)
     return own_ms > shared_ms ? own_ms : shared_ms;
 }
 
+/* The wait stays with the job that held the key at its first read. That job may have
+ * changed meanwhile, so it is read again at once. False: the wait has failed. */
+static bool follow_holder(struct wait *wait, struct rk_slice text)
+{
+    struct rk_request *read = &wait->held.request;
+    struct rk_delivery_id id = {0};
+    wait->id = read->id = rk_arena_copy(&wait->held.arena, text);
+    read->unique_key = (struct rk_slice){NULL, 0};
+    RK_UNSET(read, BY_KEY);
+    RK_SET(read, ID);
+    leave(wait);
+    if (rk_delivery_id_parse(&id, wait->id) != RK_OK || !join(wait, &id)) {
+        rk_held_fail(&wait->held);
+        return false;
+    }
+    wait->due_ms = 0;
+    return true;
+}
+
 static void on_read(void *context, const struct rk_reply *reply)
 {
     struct wait *wait = context;
@@ -207,6 +237,9 @@ static void on_read(void *context, const struct rk_reply *reply)
         respond(wait, reply);
         return;
     }
+    if (reply->status == RK_OK && wait->held.request.unique_key.size != 0 &&
+        !follow_holder(wait, reply->id))
+        return;
     if (reply->status == RK_OK) note_read(wait, reply);
     uint64_t poll_ms = now + pause_ms(wait, reply);
     if (poll_ms > wait->end_ms) poll_ms = wait->end_ms;
@@ -221,10 +254,11 @@ static void read_job(struct wait *wait)
     rk_held_send(&wait->held, &wait->held.request, on_read);
 }
 
-static void wake(struct waits *waits, struct job *job)
+static void wake(struct waits *waits, struct job *job, bool has_ended)
 {
     rk_list_each (link, &job->waits) {
         struct wait *wait = RK_CONTAINER(link, struct wait, link);
+        if (!has_ended && wait->revision.size == 0) continue;
         wait->due_ms = 0;
         if (rk_heap_has(&wait->timer)) rk_heap_update(&waits->due, &wait->timer);
     }
@@ -239,8 +273,8 @@ void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *
     if (ending == RK_ENDING_REMOVED && id->attempt != 0)
         waits->removals[hash_of(id) % REMOVALS_MAX] = hash_of(id);
     if (job == NULL) return;
-    job->ending = ending;
-    wake(waits, job);
+    if (ending != RK_ENDING_PENDING) job->ending = ending;
+    wake(waits, job, ending != RK_ENDING_PENDING);
 }
 
 void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
@@ -252,7 +286,7 @@ void rk_broker_topic_emptied(struct rk_broker *broker, struct rk_slice topic)
         struct job *job = RK_CONTAINER(node, struct job, node);
         if (job->topic_hash == hash && job->ending == RK_ENDING_NONE)
             job->ending = RK_ENDING_REMOVED;
-        if (job->topic_hash == hash || job->topic_hash == 0) wake(waits, job);
+        if (job->topic_hash == hash || job->topic_hash == 0) wake(waits, job, true);
     }
 }
 
@@ -277,7 +311,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     if (is_set)
         id = rk_jobset_event_id(request->topic, request->name);
     else if (rk_delivery_id_parse(&id, request->id) != RK_OK)
-        id = (struct rk_delivery_id){0}; /* the engine rejects it */
+        id = (struct rk_delivery_id){0}; /* the engine rejects it, or finds it by its key */
     if (!join(wait, &id)) {
         rk_held_fail(&wait->held);
         return true;
@@ -287,11 +321,17 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     wait->end_ms = wait->held.started_ms + (is_cut ? wait_max_ms : request->wait_ms);
     wait->is_watch = is_watch;
 
-    /* No engine waits. Any wait_ms asks Redis to report the endings in the job's topic. */
+    /* No engine waits. Any wait_ms asks Redis to report the endings in the job's topic, and
+     * after_revision also the changes. */
     struct rk_request *read = &wait->held.request;
     if (is_watch) read->op = RK_OP_QUEUE_JOB;
     read->wait_ms = request->wait_ms != 0 && rk_broker_has_store(wait->held.set->broker);
     RK_UNSET(read, WAIT_MS);
+    wait->revision = read->after_revision;
+    if (read->wait_ms == 0) {
+        read->after_revision = (struct rk_slice){NULL, 0};
+        RK_UNSET(read, AFTER_REVISION);
+    }
     read_job(wait);
     return true;
 }

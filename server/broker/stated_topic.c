@@ -75,7 +75,7 @@ static void on_job(void *context, const struct rk_reply *reply)
 
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
-    if (request->topic.size == 0) return false;
+    if (request->topic.size == 0 || request->unique_key.size != 0) return false;
     struct check *check = rk_held_new(state, number, request, sizeof(*check));
     if (check != NULL) check_next(check);
     return true;

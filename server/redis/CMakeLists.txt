@@ -62,6 +62,7 @@ rk_library(rk_store
         queues/queues_index.c queues/queues_scan.c queues/queues_probe.c ${lua_consumers}
         queues/queues_jobsets.c ${lua_jobsets} queues/queues_end.c ${lua_unlist}
         queues/queues_idle.c ${lua_idle} queues/queues_trust.c ${lua_trust} queues/queues_relief.c
+        queues/queues_overview.c
     DEPENDS rk_redis rk_api rk_policy rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.
@@ -86,4 +87,5 @@ rk_redis_embed(lua_cache_import cache_import caches/cache_import.lua)
 rk_library(rk_redis_migrate
     SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_queue_export} ${lua_cache_import}
         migrate/export_jobsets.c migrate/import_jobsets.c
+        migrate/export_controls.c migrate/import_controls.c
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

@@ -29,6 +29,9 @@ int cli_queue_configure(struct cli *cli)
     RK_TOPIC_SETTINGS(SET)
     if (CLI_HAS(cli, RETRY_JITTER_MS) && cli->retry_jitter_ms == 0)
         opts.retry_jitter_ms = RUKUN_JITTER_OFF;
+    if ((CLI_HAS(cli, RATE_PERIOD_MS) && cli->rate_period_ms == 0) ||
+        (CLI_HAS(cli, TENANT_RATE_PERIOD_MS) && cli->tenant_rate_period_ms == 0))
+        return cli_misuse("the period of a rate must be between 1s and 1d");
     opts.dead_topic = cli->dead_topic;
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;

@@ -1238,9 +1238,16 @@ type Unique struct {
 	// Uniqueness key within the topic.
 	Key string `msgpack:"key"`
 	// How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
-	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default: `queued`.
-	// Values: `queued`, `acked`, `window`.
+	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it
+	// is always `acked`. Default: `queued`. Values: `queued`, `acked`, `window`.
 	Scope string `msgpack:"scope,omitempty"`
+	// Debounce. A waiting job with this key keeps its ID and its place, takes the new data and
+	// options, and starts its attempts again. If the job is in flight, a new job takes the key and
+	// waits for it. Not allowed with `group` or in a job set.
+	Replace bool `msgpack:"replace,omitempty"`
+	// With `replace`: the job is due at most this many milliseconds after its first publish that was
+	// not delivered. It must be at least the message's delay. Requires `replace`.
+	DelayMaxMs int64 `msgpack:"delay_max_ms,omitempty"`
 }
 
 // JobsetOpenResponse is the response of `jobset.open`.
@@ -2033,14 +2040,19 @@ type QueueConfigureRequest struct {
 	// Maximum number of messages in flight, across all consumers. 0 means no limit. Default: 0 for a
 	// new topic.
 	InFlightMax *int64 `msgpack:"in_flight_max,omitempty"`
-	// Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new
-	// topic.
+	// Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Default: 0 for
+	// a new topic.
 	RateMax *int64 `msgpack:"rate_max,omitempty"`
-	// Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
-	// topic.
+	// Period of `rate_max`. In milliseconds. Default: 1000 for a new topic.
+	RatePeriodMs int64 `msgpack:"rate_period_ms,omitempty"`
+	// Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no
+	// limit. Default: 0 for a new topic.
 	TenantInFlightMax *int64 `msgpack:"tenant_in_flight_max,omitempty"`
-	// Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
+	// Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means
+	// no limit. Default: 0 for a new topic.
 	TenantRateMax *int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Period of `tenant_rate_max`. In milliseconds. Default: 1000 for a new topic.
+	TenantRatePeriodMs int64 `msgpack:"tenant_rate_period_ms,omitempty"`
 	// Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its
 	// own delay. In milliseconds. Default: 0 for a new topic.
 	RetryJitterMs *int64 `msgpack:"retry_jitter_ms,omitempty"`
@@ -2091,11 +2103,11 @@ type QueueConsumeRequest struct {
 	// Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`.
 	VisibilityMs int64 `msgpack:"visibility_ms,omitempty"`
 	// With `max`, deliver several messages of an ordering group together, in order. It has no effect
-	// on a topic with delivery limits.
+	// on a topic with delivery limits, or on a tenant with a plan.
 	GroupBatch bool `msgpack:"group_batch,omitempty"`
 	// Add `published_at`, `first_delivered_at` and `deliveries` to each delivery.
 	Details bool `msgpack:"details,omitempty"`
-	// Add `failures` to each delivery.
+	// Add `failures` and `published_at` to each delivery.
 	ReportFailures bool `msgpack:"report_failures,omitempty"`
 }
 
@@ -2122,7 +2134,7 @@ type QueueConsumeResponse struct {
 	Tenant string `msgpack:"tenant,omitempty"`
 	// Topic of the message. Present if the request had `topics`.
 	Topic string `msgpack:"topic,omitempty"`
-	// With `details`: Unix time of the publish in milliseconds.
+	// With `details` or `report_failures`: Unix time of the publish in milliseconds.
 	PublishedAt int64 `msgpack:"published_at,omitempty"`
 	// With `details`: Unix time in milliseconds of the first delivery that asked for details.
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
@@ -2138,6 +2150,8 @@ type QueueConsumeResponse struct {
 	Failures int64 `msgpack:"failures,omitempty"`
 	// Name of the job set that the message was added to, if any.
 	Jobset string `msgpack:"jobset,omitempty"`
+	// True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent.
+	IsFinal bool `msgpack:"is_final,omitempty"`
 	// The deliveries. With `max`, this is the only field of the response.
 	Messages []Delivery `msgpack:"messages,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -2164,7 +2178,7 @@ type Delivery struct {
 	Tenant string `msgpack:"tenant,omitempty"`
 	// Topic of the message. Present if the request had `topics`.
 	Topic string `msgpack:"topic,omitempty"`
-	// With `details`: Unix time of the publish in milliseconds.
+	// With `details` or `report_failures`: Unix time of the publish in milliseconds.
 	PublishedAt int64 `msgpack:"published_at,omitempty"`
 	// With `details`: Unix time in milliseconds of the first delivery that asked for details.
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
@@ -2180,6 +2194,8 @@ type Delivery struct {
 	Failures int64 `msgpack:"failures,omitempty"`
 	// Name of the job set that the message was added to, if any.
 	Jobset string `msgpack:"jobset,omitempty"`
+	// True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent.
+	IsFinal bool `msgpack:"is_final,omitempty"`
 }
 
 // QueueConsumersRequest is the request of `queue.consumers`.
@@ -2217,6 +2233,56 @@ type Consumer struct {
 	LastSeenAt int64 `msgpack:"last_seen_at"`
 }
 
+// QueueControlsRequest is the request of `queue.controls`.
+//
+// Lists the paused groups of a topic, and then its tenants with a plan or a pause, each sorted by
+// name. Fails with `not_found` if the topic does not exist.
+//
+// Permission: `queue.controls`. Built-in roles: `admin`, `app`, `observer`.
+type QueueControlsRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+	// Return only the entry of this tenant. Not allowed with `after`.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Return only the entry of this ordering group. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
+	// Maximum number of entries to return. Default: 100.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// Cursor: the `after` value of the previous response. Not allowed with `group`.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "queue.controls".
+func (QueueControlsRequest) Method() string { return "queue.controls" }
+
+// QueueControlsResponse is the response of `queue.controls`.
+type QueueControlsResponse struct {
+	// The entries.
+	Controls []QueueControlsControl `msgpack:"controls"`
+	// Cursor for the next page: pass it as `after`. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueControlsControl is an item of `controls` in QueueControlsResponse.
+type QueueControlsControl struct {
+	// Name of the tenant. Absent for a group.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Name of the ordering group. Absent for a tenant.
+	Group string `msgpack:"group,omitempty"`
+	// The plan's limit on messages in flight, if it has one.
+	InFlightMax int64 `msgpack:"in_flight_max,omitempty"`
+	// The plan's deliveries per period, if it has a rate.
+	RateMax int64 `msgpack:"rate_max,omitempty"`
+	// Period of `rate_max` in milliseconds. Present with it.
+	RatePeriodMs int64 `msgpack:"rate_period_ms,omitempty"`
+	// Whether it is paused.
+	Paused bool `msgpack:"paused"`
+	// When the pause ends, in Unix milliseconds. Absent if it has no end.
+	ResumeAt int64 `msgpack:"resume_at,omitempty"`
+}
+
 // QueueDeleteRequest is the request of `queue.delete`.
 //
 // Deletes messages in any state, including in-flight and dead-lettered ones. Fails with `gone` if
@@ -2230,10 +2296,13 @@ type QueueDeleteRequest struct {
 	ID string `msgpack:"id,omitempty"`
 	// Message or delivery IDs. Each one succeeds or fails separately.
 	IDs []string `msgpack:"ids,omitempty"`
+	// Instead of `id`: the unique key that the job holds in `topic`. A debounced job that it waits for
+	// is deleted too. Requires `topic`. Not allowed with `id`.
+	UniqueKey string `msgpack:"unique_key,omitempty"`
 	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
-	// protects a job that was redriven meanwhile.
+	// protects a job that was redriven meanwhile. Not allowed with `unique_key`.
 	Dead bool `msgpack:"dead,omitempty"`
 }
 
@@ -2290,9 +2359,9 @@ type QueueDiscardLostResponse struct {
 
 // QueueDropRequest is the request of `queue.drop`.
 //
-// Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the
-// messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is
-// deleted too. The request also succeeds if the topic does not exist.
+// Deletes a topic with its messages, dead-letter queue, job history, settings, plans and pauses,
+// and discards the messages that wait for it in outboxes. If the topic is an SQS queue or an SNS
+// topic, that is deleted too. The request also succeeds if the topic does not exist.
 //
 // Permission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type QueueDropRequest struct {
@@ -2484,6 +2553,53 @@ type QueueFinishedJob struct {
 	Encoding string `msgpack:"encoding,omitempty"`
 }
 
+// QueueGroupsRequest is the request of `queue.groups`.
+//
+// Lists the ordering groups whose first message is in flight, paused or delayed, by the age of that
+// message. A request examines a bounded part of the topic, so continue until `after` is absent,
+// even if it found nothing. Messages that arrive after the first request are left out. Fails with
+// `not_found` if the topic does not exist.
+//
+// Permission: `queue.groups`. Built-in roles: `admin`, `app`, `observer`.
+type QueueGroupsRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+	// Maximum number of groups to return. Default: 100.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// Cursor: the `after` value of the previous response.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "queue.groups".
+func (QueueGroupsRequest) Method() string { return "queue.groups" }
+
+// QueueGroupsResponse is the response of `queue.groups`.
+type QueueGroupsResponse struct {
+	// The groups.
+	Groups []QueueGroupsGroup `msgpack:"groups"`
+	// Cursor for the next page: pass it as `after`. Absent on the last page.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueGroupsGroup is an item of `groups` in QueueGroupsResponse.
+type QueueGroupsGroup struct {
+	// Name of the group.
+	Group string `msgpack:"group"`
+	// Message ID of its first message.
+	ID string `msgpack:"id"`
+	// `in_flight`, `paused` (the group, or the tenant of that message) or `delayed`. The first that
+	// applies is shown.
+	State string `msgpack:"state"`
+	// Reason for the last failure of that message, if one was given.
+	Reason string `msgpack:"reason,omitempty"`
+	// Tenant of that message, if it has one.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Number of messages in the group, counted up to 1,000.
+	Messages int64 `msgpack:"messages"`
+}
+
 // QueueHistoryRequest is the request of `queue.history`.
 //
 // Returns the data behind the web UI's charts. Every 5 s, each node samples the totals and the
@@ -2561,7 +2677,7 @@ type QueueInfoResponse struct {
 	Dead int64 `msgpack:"dead"`
 	// Size of the messages in bytes, including per-message overhead.
 	Bytes int64 `msgpack:"bytes"`
-	// Whether delivery is paused.
+	// Whether delivery from the whole topic is paused.
 	Paused bool `msgpack:"paused"`
 	// Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
 	VisibilityMs int64 `msgpack:"visibility_ms"`
@@ -2589,12 +2705,18 @@ type QueueInfoResponse struct {
 	KeepMs int64 `msgpack:"keep_ms,omitempty"`
 	// Maximum number of messages in flight, across all consumers. 0 means no limit. Absent if 0.
 	InFlightMax int64 `msgpack:"in_flight_max,omitempty"`
-	// Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0.
+	// Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Absent if 0.
 	RateMax int64 `msgpack:"rate_max,omitempty"`
-	// Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0.
+	// Period of `rate_max`. In milliseconds. Absent if 1000.
+	RatePeriodMs int64 `msgpack:"rate_period_ms,omitempty"`
+	// Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no
+	// limit. Absent if 0.
 	TenantInFlightMax int64 `msgpack:"tenant_in_flight_max,omitempty"`
-	// Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0.
+	// Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means
+	// no limit. Absent if 0.
 	TenantRateMax int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Period of `tenant_rate_max`. In milliseconds. Absent if 1000.
+	TenantRatePeriodMs int64 `msgpack:"tenant_rate_period_ms,omitempty"`
 	// Maximum random time that is added to the redelivery delay after a nack, unless the nack sets its
 	// own delay. In milliseconds. Absent if 0.
 	RetryJitterMs int64 `msgpack:"retry_jitter_ms,omitempty"`
@@ -2608,6 +2730,12 @@ type QueueInfoResponse struct {
 	Subscriptions int64 `msgpack:"subscriptions,omitempty"`
 	// Number of named tenants that have messages. Absent if 0.
 	Tenants int64 `msgpack:"tenants,omitempty"`
+	// Number of tenants with a plan. Absent if 0.
+	Plans int64 `msgpack:"plans,omitempty"`
+	// Number of paused tenants and groups. Absent if 0.
+	Pauses int64 `msgpack:"pauses,omitempty"`
+	// When that pause ends, in Unix milliseconds. Absent if it has no end.
+	ResumeAt int64 `msgpack:"resume_at,omitempty"`
 	// `standard` or `fifo` if the topic is an SQS queue. Otherwise absent.
 	SQS string `msgpack:"sqs,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -2621,14 +2749,22 @@ type QueueInfoResponse struct {
 // job ends. Fails with `not_found` if there is no message and no record.
 //
 // Permission: `queue.job`. Built-in roles: `admin`, `app`, `observer`.
+//
+// Pass exactly one of `id` and `unique_key`.
 type QueueJobRequest struct {
 	// Message ID or delivery ID.
-	ID string `msgpack:"id"`
+	ID string `msgpack:"id,omitempty"`
+	// Instead of `id`: the unique key that the job holds in `topic`. Requires `topic`. Not allowed
+	// with `id`.
+	UniqueKey string `msgpack:"unique_key,omitempty"`
 	// Fail with `not_found` unless the message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Respond when the job is `done`, `dead` or `removed`, or with its current state after this many
 	// milliseconds. Without `keep_ms`, a job that ends is `not_found`.
 	WaitMs *int64 `msgpack:"wait_ms,omitempty"`
+	// With `wait_ms`: also respond as soon as the job's `revision` differs from this. Requires
+	// `wait_ms`.
+	AfterRevision string `msgpack:"after_revision,omitempty"`
 }
 
 // Method returns "queue.job".
@@ -2636,6 +2772,8 @@ func (QueueJobRequest) Method() string { return "queue.job" }
 
 // QueueJobResponse is the response of `queue.job`.
 type QueueJobResponse struct {
+	// Message ID. Present if the request had `unique_key`.
+	ID string `msgpack:"id,omitempty"`
 	// Topic of the message.
 	Topic string `msgpack:"topic"`
 	// `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`.
@@ -2658,6 +2796,8 @@ type QueueJobResponse struct {
 	Progress Value `msgpack:"progress,omitempty"`
 	// The `value` from `queue.ack`, if any.
 	Result Value `msgpack:"result,omitempty"`
+	// An opaque string that changes with `state`, `attempts` and `progress`.
+	Revision string `msgpack:"revision,omitempty"`
 	// The last 8 failed deliveries. Absent if none are recorded.
 	Tries []QueueJobTry `msgpack:"tries,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -2796,13 +2936,20 @@ type Outbox struct {
 
 // QueuePauseRequest is the request of `queue.pause`.
 //
-// Stops delivery from a topic, and creates the topic if necessary. Publishing and acknowledging
-// still work.
+// Stops delivery, and creates the topic if necessary. Publishing and acknowledging still work, and
+// running jobs finish. Paused messages keep their order and use no attempt. They still expire, and
+// count toward the topic's limits. A pause never shortens an earlier one.
 //
 // Permission: `queue.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type QueuePauseRequest struct {
 	// Name of the topic.
 	Topic string `msgpack:"topic"`
+	// Pause only this tenant. Its first message in an ordering group blocks that group.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Pause only this ordering group. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
+	// The pause ends after this many milliseconds. Default: until `queue.resume`.
+	ForMs int64 `msgpack:"for_ms,omitempty"`
 }
 
 // Method returns "queue.pause".
@@ -2826,8 +2973,14 @@ type QueuePauseResponse struct {
 type QueuePeekRequest struct {
 	// Name of the topic.
 	Topic string `msgpack:"topic"`
-	// Return only the message with this message ID or delivery ID.
+	// Return only the message with this message ID or delivery ID. Not allowed with `group`.
 	ID string `msgpack:"id,omitempty"`
+	// Return only the messages of this tenant. A request examines a bounded part of the topic, so
+	// continue until `after` is absent, even if it found nothing. Messages that arrive after the first
+	// request are left out. Not allowed with `id`.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Return only the messages of this ordering group. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
 	// Browse the topic's dead-letter queue instead.
 	Dead bool `msgpack:"dead,omitempty"`
 	// Maximum number of messages to return. Default: 100.
@@ -2838,8 +2991,9 @@ type QueuePeekRequest struct {
 	// `in_flight`.
 	State string `msgpack:"state,omitempty"`
 	// Return only messages whose payload or failure reason contains this text, ignoring the case of
-	// ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
-	// up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
+	// ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One
+	// request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until
+	// `after` is absent.
 	Search string `msgpack:"search,omitempty"`
 	// Add `failures` and `alone` to each message.
 	ReportFailures bool `msgpack:"report_failures,omitempty"`
@@ -2898,10 +3052,41 @@ type QueuePeekMessage struct {
 	Jobset string `msgpack:"jobset,omitempty"`
 }
 
+// QueuePlanRequest is the request of `queue.plan`.
+//
+// Replaces the whole plan of a tenant, and creates the topic if necessary. Without any limit, it
+// removes the plan. The limits of the whole topic still apply. A change does not return the
+// deliveries that the tenant has used.
+//
+// Permission: `queue.plan`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+type QueuePlanRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+	// Name of the tenant. It need not have messages.
+	Tenant string `msgpack:"tenant"`
+	// Maximum number of its messages in flight. Default: the topic's `tenant_in_flight_max`.
+	InFlightMax int64 `msgpack:"in_flight_max,omitempty"`
+	// Maximum deliveries per `rate_period_ms`. Default: the topic's `tenant_rate_max`.
+	RateMax int64 `msgpack:"rate_max,omitempty"`
+	// Period of `rate_max` in milliseconds. Requires `rate_max`. Default: 1000.
+	RatePeriodMs int64 `msgpack:"rate_period_ms,omitempty"`
+}
+
+// Method returns "queue.plan".
+func (QueuePlanRequest) Method() string { return "queue.plan" }
+
+// QueuePlanResponse is the response of `queue.plan`.
+type QueuePlanResponse struct {
+	// Always true.
+	OK bool `msgpack:"ok"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
 // QueueProgressRequest is the request of `queue.progress`.
 //
-// Records a progress value for `queue.job` to return. The value is stored only if the topic has
-// `keep_ms` set. This does not extend the visibility timeout.
+// Records a progress value for `queue.job` to return. Unless the topic has `keep_ms` set, the value
+// is kept only until the job ends. This does not extend the visibility timeout.
 //
 // Permission: `queue.progress`. Built-in roles: `admin`, `app`.
 //
@@ -3048,7 +3233,9 @@ type QueuePublishResponse struct {
 	// With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or
 	// `unique`. Otherwise absent.
 	Duplicate bool `msgpack:"duplicate,omitempty"`
-	// With `report_duplicates` and `messages`: one result per message.
+	// With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent.
+	Replaced bool `msgpack:"replaced,omitempty"`
+	// With `messages`, and `report_duplicates` or `unique.replace`: one result per message.
 	Results []QueuePublishResult `msgpack:"results,omitempty"`
 	// With `jobset_keys`: the set's `added` afterwards.
 	Added int64 `msgpack:"added,omitempty"`
@@ -3062,6 +3249,8 @@ type QueuePublishResult struct {
 	ID string `msgpack:"id"`
 	// Whether the message was a duplicate.
 	Duplicate bool `msgpack:"duplicate"`
+	// True if a waiting job took the data. Otherwise absent.
+	Replaced bool `msgpack:"replaced,omitempty"`
 }
 
 // QueuePurgeRequest is the request of `queue.purge`.
@@ -3108,13 +3297,23 @@ type QueueRedriveRequest struct {
 	// Maximum number of messages to move. Ignored with `ids`. Default: 1000.
 	Limit int64 `msgpack:"limit,omitempty"`
 	// Move only these messages. An ID of a delayed message in the topic itself makes that message
-	// ready immediately, unless `to` is another topic.
+	// ready immediately, unless `to` is another topic. Not allowed with `group`.
 	IDs []string `msgpack:"ids,omitempty"`
 	// New body for the one message in `ids`: any job that is not in flight. It becomes ready, and
 	// keeps its ID and its job set. Unless it is dead, it also keeps its place in its group. This also
 	// needs the permission `queue.publish` for the destination. At most 3145728 bytes, or the node's
 	// --max-value-bytes (1 MiB by default) if that is less.
 	Data any `msgpack:"data,omitempty"`
+	// Move only the dead letters of this tenant. A request examines a bounded part of the topic, so
+	// continue until `after` is absent, even if it found nothing. Messages that arrive after the first
+	// request are left out. If the destination is full and nothing was moved, the request fails with
+	// `busy`. Not allowed with `ids`.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Move only the dead letters of this ordering group, in the same way. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
+	// With `tenant` or `group`: the `after` value of the previous response. Requires `tenant` or
+	// `group`.
+	After string `msgpack:"after,omitempty"`
 }
 
 // Method returns "queue.redrive".
@@ -3129,18 +3328,67 @@ type QueueRedriveResponse struct {
 	// True if the request stopped early because loading messages from disk took half of its
 	// `deadline_ms`. Send a new request to move the rest.
 	More bool `msgpack:"more,omitempty"`
+	// With `tenant` or `group`: pass it as `after` to continue. Absent at the end.
+	After string `msgpack:"after,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueRemoveRequest is the request of `queue.remove`.
+//
+// Deletes messages as `queue.delete` does, oldest first. A request examines a bounded part of the
+// topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after
+// the first request are left out. Messages that wait in outboxes stay. The request also succeeds if
+// the topic does not exist.
+//
+// Permission: `queue.remove`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+//
+// Pass exactly one of `tenant` and `group`.
+type QueueRemoveRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+	// Delete the messages of this tenant.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// Delete the messages of this ordering group. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
+	// Delete only messages in this state. Values: `ready`, `delayed`, `in_flight`.
+	State string `msgpack:"state,omitempty"`
+	// Delete from the topic's dead-letter queue instead.
+	Dead bool `msgpack:"dead,omitempty"`
+	// Maximum number of messages that this request deletes. Default: 1000.
+	Limit int64 `msgpack:"limit,omitempty"`
+	// The `after` value of the previous response.
+	After string `msgpack:"after,omitempty"`
+}
+
+// Method returns "queue.remove".
+func (QueueRemoveRequest) Method() string { return "queue.remove" }
+
+// QueueRemoveResponse is the response of `queue.remove`.
+type QueueRemoveResponse struct {
+	// Always true.
+	OK bool `msgpack:"ok"`
+	// Number of messages that this request deleted.
+	Count int64 `msgpack:"count"`
+	// Pass it as `after` to continue. Absent at the end.
+	After string `msgpack:"after,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
 
 // QueueResumeRequest is the request of `queue.resume`.
 //
-// Resumes delivery from a paused topic. Fails with `not_found` if the topic does not exist.
+// Ends the one pause that the request names. Without `tenant` or `group`, that is the pause of the
+// whole topic. Fails with `not_found` if the topic does not exist.
 //
 // Permission: `queue.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type QueueResumeRequest struct {
 	// Name of the topic.
 	Topic string `msgpack:"topic"`
+	// End the pause of this tenant.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// End the pause of this ordering group. Not allowed with `tenant`.
+	Group string `msgpack:"group,omitempty"`
 }
 
 // Method returns "queue.resume".
@@ -3237,6 +3485,10 @@ type QueueStatsResponse struct {
 	JobsetsOpen int64 `msgpack:"jobsets_open,omitempty"`
 	// Number of sealed job sets with pending jobs. Absent if 0.
 	JobsetsRunning int64 `msgpack:"jobsets_running,omitempty"`
+	// Number of tenants with a plan. Absent if 0.
+	Plans int64 `msgpack:"plans,omitempty"`
+	// Number of paused tenants and groups. Absent if 0.
+	Pauses int64 `msgpack:"pauses,omitempty"`
 	// Where a write is stored when it is acknowledged, for example `fsync on a majority`.
 	Durability string `msgpack:"durability,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -3388,6 +3640,8 @@ type QueueTenantsRequest struct {
 	Topic string `msgpack:"topic"`
 	// Maximum number of tenants to return. Default: 100.
 	Limit int64 `msgpack:"limit,omitempty"`
+	// Return only this tenant.
+	Tenant string `msgpack:"tenant,omitempty"`
 }
 
 // Method returns "queue.tenants".

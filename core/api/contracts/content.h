@@ -25,6 +25,8 @@ enum rk_content_kind {
     RK_CONTENT_WATERMARK,  /* its topic need not exist */
     RK_CONTENT_JOBSET,     /* after its topic */
     RK_CONTENT_JOBSET_ROW, /* in order, after its set and before the messages */
+    RK_CONTENT_CONTROL,    /* after its topic */
+    RK_CONTENT_BUCKET,     /* likewise; only those with a period above a second */
     RK_CONTENT_KINDS
 };
 
@@ -103,6 +105,19 @@ struct rk_content_jobset_row {
     uint8_t ending; /* enum rk_ending */
 };
 
+/* `key` is its name: see rk_control_name. */
+struct rk_content_control {
+    uint64_t in_flight_max, rate_max, rate_period_ms; /* the period as it is stored */
+    uint64_t resume_at;
+    bool is_paused;
+};
+
+/* What was taken from the rate of the topic, or of the tenant `key`, which may be empty. */
+struct rk_content_bucket {
+    uint64_t used, at, period_ms, fill_ms; /* as in struct rk_bucket */
+    bool is_tenant;
+};
+
 struct rk_content_cache {
     uint64_t ttl_ms;
     uint64_t bytes_max; /* of the group that says so; 0: the usual */
@@ -136,6 +151,8 @@ struct rk_content {
         struct rk_content_watermark watermark;
         struct rk_content_jobset jobset;
         struct rk_content_jobset_row row;
+        struct rk_content_control control;
+        struct rk_content_bucket bucket;
         struct rk_content_cache cache;
         struct rk_content_entry entry;
         struct rk_content_fence fence;

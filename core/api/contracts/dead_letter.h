@@ -29,6 +29,7 @@
 #ifndef RK_API_DEAD_LETTER_H
 #define RK_API_DEAD_LETTER_H
 
+#include "api/contracts/debounce.h"
 #include "api/jobset.h"
 
 enum {
@@ -64,7 +65,8 @@ enum {
 #define RK_NOTICE_HANDLED RK_SLICE_LITERAL("handled") /* acked, copied or moved on */
 
 /* Of a job that has returned from a dead_topic: its attempts until then, in decimal. Its
- * delivery IDs continue from there, but `attempt` starts again at 1. */
+ * delivery IDs continue from there, but `attempt` starts again at 1. A replaced job has it
+ * too, followed by a comma and a time: see debounce.h. */
 #define RK_HEADER_ATTEMPTS RK_SLICE_LITERAL("\0attempts")
 
 /* Marks a dead letter on the way back to its source, with its original ID and the
@@ -142,9 +144,28 @@ static inline struct rk_slice rk_headers_last(struct rk_headers headers,
     return has_it ? headers.items[headers.count - 1].value : RK_SLICE_EMPTY;
 }
 
+struct rk_restart {
+    uint64_t attempts;
+    uint64_t at; /* ms since 1970, or 0 */
+};
+
+/* Parses the value of RK_HEADER_ATTEMPTS, which may be empty. */
+static inline struct rk_restart rk_restart_parse(struct rk_slice value)
+{
+    uint64_t numbers[2] = {0, 0};
+    for (size_t at = 0, i = 0; at < value.size; at++) {
+        if (value.data[at] == ',')
+            i = 1;
+        else
+            numbers[i] = numbers[i] * 10 + (uint8_t)(value.data[at] - '0');
+    }
+    return (struct rk_restart){numbers[0], numbers[1]};
+}
+
 /* Replaces the hidden headers of a response's line with the values that they stand for. */
 static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery)
 {
+    if (rk_group_is_hidden(line->group)) line->group = RK_SLICE_EMPTY;
     if (line->headers.count == 0) return;
     if (rk_slice_is_equal(line->headers.items[0].name, RK_HEADER_JOBSET)) {
         line->jobset = rk_jobset_tag_parse(line->headers.items[0].value).name;
@@ -153,11 +174,9 @@ static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery
     }
     (void)rk_headers_take(&line->headers, RK_HEADER_STEP);
     const struct rk_slice letter = rk_headers_take(&line->headers, RK_HEADER_LETTER);
-    const struct rk_slice digits = rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS);
-    uint32_t earlier = 0;
-    for (size_t i = 0; i < digits.size; i++)
-        earlier = earlier * 10 + (uint8_t)(digits.data[i] - '0');
-    if (earlier <= line->attempt) line->attempt -= earlier;
+    uint64_t earlier =
+        rk_restart_parse(rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS)).attempts;
+    if (earlier <= line->attempt) line->attempt -= (uint32_t)earlier;
     if (!is_delivery) line->failed_at = rk_letter_parse(letter).failed_at;
 }
 

@@ -22,6 +22,8 @@ const struct rk_doc rk_docs[] = {
 
 #include "api/docs/queues.def"
 
+#include "api/docs/controls.def"
+
 #include "api/docs/subscriptions.def"
 
 #include "api/docs/consumers.def"

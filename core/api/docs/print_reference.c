@@ -167,11 +167,14 @@ static void print_default(struct rk_buf *out, enum rk_op op, struct rk_rules lis
     if ((rule->flags & RK_RULE_REQUIRED) != 0) {
         rk_buf_append_string(out, "**required**");
     } else if ((rule->flags & RK_RULE_ONE_OF) != 0) {
+        const char *before = "**required** unless";
         for (const struct rk_field_rule *other = list.rules;
-             other < list.rules + list.count; other++)
-            if (other != rule && (other->flags & RK_RULE_ONE_OF) != 0)
-                rk_buf_printf(out, "**required** unless `%s` is given",
-                              rk_rule_info(other)->name);
+             other < list.rules + list.count; other++) {
+            if (other == rule || (other->flags & RK_RULE_ONE_OF) == 0) continue;
+            rk_buf_printf(out, "%s `%s`", before, rk_rule_info(other)->name);
+            before = " or";
+        }
+        rk_buf_append_string(out, " is given");
     } else if (json_is_string(value)) {
         rk_buf_printf(out, "`%s`", json_string_value(value));
     } else if (value != NULL) {

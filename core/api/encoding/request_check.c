@@ -2,6 +2,9 @@
 #include "api/request_parts.h"
 
 #include "api/contracts/outbox.h"
+#include "api/contracts/selection.h"
+#include "api/reply.h"
+#include "api/delivery_id.h"
 #include "api/encoding/json.h"
 #include "api/jobset.h"
 #include "base/hash.h"
@@ -176,6 +179,30 @@ static enum rk_status check_conflict(const struct rk_place *place,
                     "required when %s is set", name);
 }
 
+static enum rk_status check_unique(const struct rk_place *place,
+                                   struct rk_message_in *message)
+{
+    struct rk_place inner = *place;
+    inner.sub = rk_field_infos[RK_FIELD_UNIQUE].name;
+    if (message->replaces && message->unique_scope == RK_UNIQUE_NONE)
+        message->unique_scope = RK_UNIQUE_ACKED;
+    enum rk_status status = check_rules(&inner, rk_rules_unique, message);
+    if (status == RK_OK) status = check_conflict(&inner, rk_unique_conflict(message));
+    if (status != RK_OK || !message->replaces) return status;
+    if (message->unique_scope != RK_UNIQUE_ACKED)
+        return rk_fault(&inner, RK_EINVAL, "scope",
+                        "must be acked with replace; leave it out");
+    if (message->group.size != 0 || message->jobset.size != 0)
+        return rk_fault(&inner, RK_EINVAL, "replace",
+                        "cannot be combined with %s; remove one of them",
+                        message->group.size != 0 ? "group" : "jobset");
+    if (message->delay_max_ms != 0 && message->delay_ms > message->delay_max_ms)
+        return rk_fault(&inner, RK_EINVAL, "delay_max_ms",
+                        "%" PRIu64 " must not be less than delay_ms (%" PRIu64 ")",
+                        message->delay_max_ms, message->delay_ms);
+    return RK_OK;
+}
+
 static enum rk_status check_message(const struct rk_place *place, struct rk_rules rules,
                                     struct rk_message_in *message)
 {
@@ -210,6 +237,9 @@ static enum rk_status check_next_step(const struct rk_place *place,
     struct rk_place inner = *place;
     inner.object = rk_rule_info(rule)->name;
     if (step == NULL) return rk_fault(&inner, RK_EINVAL, "", "must be an object");
+    if (step->replaces)
+        return rk_fault(&inner, RK_EINVAL, "unique",
+                        "the next step of a job set cannot use replace; leave it out");
     for (uint32_t i = 0; i < step->headers.count; i++)
         if (rk_slice_has_prefix(step->headers.items[i].name,
                                 RK_SLICE_LITERAL(RK_JOBSET_HEADER_PREFIX)))
@@ -258,11 +288,7 @@ static enum rk_status check_field(const struct rk_place *place,
     case RK_KIND_DUE:
         return check_count(place, rule, ((struct rk_request *)base)->due_count, "items");
     case RK_KIND_POSITION: return RK_OK;
-    case RK_KIND_UNIQUE: {
-        struct rk_place inner = *place;
-        inner.sub = info->name;
-        return check_rules(&inner, rk_rules_unique, base);
-    }
+    case RK_KIND_UNIQUE: return check_unique(place, base);
     case RK_KIND_BOOL: return RK_OK;
     case RK_KIND_WORD:
         if (rk_field_number(info, base) < word_count(info)) return RK_OK;
@@ -360,12 +386,12 @@ static bool has_plural(const struct rk_op_info *info)
     return false;
 }
 
-/* Both forms of an operation that has two: exactly one is given. */
+/* Of the alternative forms of an operation, exactly one is given. */
 static enum rk_status check_one_of(const struct rk_place *place,
                                    const struct rk_op_info *info,
                                    struct rk_request *request)
 {
-    const char *names[2] = {NULL, NULL};
+    const char *names[2] = {NULL, NULL}, *passed[2] = {NULL, NULL};
     size_t given = 0, known = 0;
     for (uint32_t i = 0; i < info->rule_count; i++) {
         const struct rk_field_rule *rule = &info->rules[i];
@@ -373,14 +399,14 @@ static enum rk_status check_one_of(const struct rk_place *place,
         if (known < 2) names[known++] = rk_rule_info(rule)->name;
         if (rk_field_owner(rule->field) == RK_OWNER_REQUEST &&
             is_given(place, rule, request))
-            given++;
+            passed[given++ != 0] = rk_rule_info(rule)->name;
     }
     if (known == 0 || given == 1) return RK_OK;
     /* In C the plural may be filled beside the single form that it stands for. */
     if (given == 2 && !request->is_bulk && has_plural(info)) return RK_OK;
     if (given > 1)
-        return rk_fault(place, RK_EINVAL, names[1],
-                        "cannot be combined with %s; pass only one of them", names[0]);
+        return rk_fault(place, RK_EINVAL, passed[1],
+                        "cannot be combined with %s; pass only one of them", passed[0]);
     return rk_fault(place, RK_EINVAL, names[0], "required field is missing; pass %s or %s",
                     names[0], names[1]);
 }
@@ -480,10 +506,35 @@ static enum rk_status check_jobs(const struct rk_place *place,
         return rk_fault(place, RK_EINVAL, "jobset_keys",
                         "%u keys given for %u messages; pass one for each", key_count,
                         request->message_count);
+    for (uint32_t i = 0; request->jobset.size != 0 && i < request->message_count; i++)
+        if (request->messages[i].replaces)
+            return rk_fault(place, RK_EINVAL, "jobset",
+                            "cannot be combined with unique.replace; remove one of them");
     if (request->jobset_hashes.count != 0) return check_hashes(place, request);
     if (rk_request_repairs(request) && request->ids.count != 1)
         return rk_fault(place, RK_EINVAL, "data", "needs exactly one ID in ids");
     return request->results.count != 0 ? check_results(place, request) : RK_OK;
+}
+
+static enum rk_status check_selection(const struct rk_place *place,
+                                      const struct rk_request *request)
+{
+    struct rk_selection_position position;
+    struct rk_delivery_id id;
+    struct rk_control_line control;
+    char quoted[RK_FAULT_QUOTE_SIZE];
+    if (request->op == RK_OP_QUEUE_CONTROLS) {
+        if (rk_control_name_parse(&control, request->after)) return RK_OK;
+    } else if ((!rk_request_has_selector(request) && request->op != RK_OP_QUEUE_GROUPS) ||
+               rk_selection_position_parse(&position, request->after) ||
+               (request->op == RK_OP_QUEUE_PEEK &&
+                rk_delivery_id_parse(&id, request->after) == RK_OK)) {
+        return RK_OK;
+    }
+    return rk_fault(
+        place, RK_EINVAL, "after",
+        "%s is not a position; pass it exactly as the last response returned it",
+        rk_fault_quote(quoted, request->after));
 }
 
 /* What is about more than one field. */
@@ -498,6 +549,8 @@ enum rk_status rk_check_together(const struct rk_place *place, struct rk_request
     if (status == RK_OK && request->op == RK_OP_CACHE_PUT)
         status = check_soft_ttls(place, request);
     if (status == RK_OK) status = check_jobs(place, request);
+    if (status == RK_OK && request->after.size != 0)
+        status = check_selection(place, request);
     if (status != RK_OK) return status;
     if (request->op == RK_OP_SCHEDULE_SET)
         return request->message_count == 1

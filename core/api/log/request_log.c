@@ -24,7 +24,8 @@ enum {
     MORE_TOPIC = 2,
     MORE_ORIGIN = 4,
     MORE_DEAD_LETTER = 8,
-    MORE_JOBSET = 16
+    MORE_JOBSET = 16,
+    MORE_REPLACE = 32
 };
 enum { VERSION_MORE_PARTS = 3 };
 
@@ -71,6 +72,7 @@ static uint8_t more_parts_of(const struct rk_message_in *message)
     if (message->tenant.size > 0) parts |= MORE_TENANT;
     if (message->topic.size > 0) parts |= MORE_TOPIC;
     if (message->jobset.size > 0) parts |= MORE_JOBSET;
+    if (message->replaces) parts |= MORE_REPLACE;
     if (message->origin.source.size > 0)
         parts |= MORE_ORIGIN | (message->origin.is_dead_letter ? MORE_DEAD_LETTER : 0);
     return parts;
@@ -90,6 +92,7 @@ static void put_more_parts(struct rk_buf *out, const struct rk_message_in *messa
     if ((parts & MORE_TENANT) != 0) rk_buf_blob(out, message->tenant);
     if ((parts & MORE_TOPIC) != 0) rk_buf_blob(out, message->topic);
     if ((parts & MORE_JOBSET) != 0) rk_buf_blob(out, message->jobset);
+    if ((parts & MORE_REPLACE) != 0) rk_buf_varint(out, message->delay_max_ms);
     if ((parts & MORE_ORIGIN) == 0) return;
     rk_buf_blob(out, message->origin.source);
     rk_buf_varint(out, message->origin.stream);
@@ -308,6 +311,8 @@ static void take_more_parts(struct rk_reader *reader, struct rk_message_in *out)
     if ((parts & MORE_TENANT) != 0) out->tenant = rk_read_blob(reader);
     if ((parts & MORE_TOPIC) != 0) out->topic = rk_read_blob(reader);
     if ((parts & MORE_JOBSET) != 0) out->jobset = rk_read_blob(reader);
+    out->replaces = (parts & MORE_REPLACE) != 0 && out->unique_scope == RK_UNIQUE_ACKED;
+    if (out->replaces) out->delay_max_ms = rk_read_varint(reader);
     if ((parts & MORE_ORIGIN) != 0) {
         out->origin.source = rk_read_blob(reader);
         out->origin.stream = rk_read_varint(reader);

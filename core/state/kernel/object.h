@@ -61,6 +61,7 @@ enum rk_object_kind {
     RK_OBJECT_SET_KEYS = 56,   /* since version 20 */
     RK_OBJECT_LIMITER = 57,    /* 57 and 58 exist since version 24 */
     RK_OBJECT_SET_MARKERS = 58,
+    RK_OBJECT_CONTROL = 59, /* a plan or a pause; since version 25 */
     RK_OBJECT_KIND_MAX = 64
 };
 
@@ -219,6 +220,7 @@ struct rk_apply {
         uint64_t bytes, cost, order, end_order;
         struct rk_message *last;
         struct rk_result *results;
+        struct rk_selection *selection;
     } progress;
 };
 

@@ -34,6 +34,41 @@ static enum rk_status topic_give(const struct rk_machine *machine,
     return take(context, &content);
 }
 
+static enum rk_status control_give(const struct rk_machine *machine,
+                                   const struct rk_control *control, rk_content_take *take,
+                                   void *context)
+{
+    const struct rk_topic *topic =
+        (void *)rk_object_find(machine, RK_OBJECT_TOPIC, control->topic_id);
+    const struct rk_content content = {
+        .kind = RK_CONTENT_CONTROL,
+        .name = rk_topic_name(topic),
+        .key = control->name_node.name,
+        .control = {.in_flight_max = control->plan.in_flight_max,
+                    .rate_max = control->plan.rate.max,
+                    .rate_period_ms = control->plan.rate.period_ms,
+                    .resume_at = rk_control_resume_at(control),
+                    .is_paused = control->is_paused},
+    };
+    return rk_control_is_dropped(control, topic) ? RK_OK : take(context, &content);
+}
+
+/* Of the flow itself if `tenant` is NULL. */
+static enum rk_status bucket_give(const struct rk_flow *flow,
+                                  const struct rk_tenant *tenant, rk_content_take *take,
+                                  void *context)
+{
+    const struct rk_bucket *bucket = tenant != NULL ? &tenant->bucket : &flow->bucket;
+    const struct rk_content content = {
+        .kind = RK_CONTENT_BUCKET,
+        .name = rk_topic_name(flow->topic),
+        .key = tenant != NULL ? tenant->node.key : RK_SLICE_EMPTY,
+        .bucket = {bucket->used, bucket->at_ms, bucket->period_ms, bucket->fill_ms,
+                   tenant != NULL},
+    };
+    return bucket->period_ms != 0 ? take(context, &content) : RK_OK;
+}
+
 static enum rk_status message_give(const struct rk_machine *machine,
                                    const struct rk_message *message, rk_content_take *take,
                                    void *context)
@@ -266,6 +301,10 @@ static enum rk_status object_give(const struct rk_machine *machine,
     case RK_OBJECT_TOPIC:
         return is_listed_topic(object) ? topic_give(machine, as, take, context) : RK_OK;
     case RK_OBJECT_JOBSET: return rk_jobset_give(machine, as, take, context);
+    case RK_OBJECT_CONTROL: return control_give(machine, as, take, context);
+    case RK_OBJECT_FLOW: return bucket_give(as, NULL, take, context);
+    case RK_OBJECT_TENANT:
+        return bucket_give(((const struct rk_tenant *)as)->flow, as, take, context);
     case RK_OBJECT_DEDUP: return window_give(machine, as, take, context);
     case RK_OBJECT_SOURCE: return routes_give(as, take, context);
     case RK_OBJECT_WATERMARK: return watermark_give(as, take, context);
@@ -315,6 +354,8 @@ static enum rk_status in_calendar_time(void *context, const struct rk_content *s
         times[1] = &content.jobset.ended_at;
         times[2] = &content.jobset.expires_at;
         break;
+    case RK_CONTENT_CONTROL: times[0] = &content.control.resume_at; break;
+    case RK_CONTENT_BUCKET: times[0] = &content.bucket.at; break;
     case RK_CONTENT_WINDOW: times[0] = &content.window.expires_at; break;
     case RK_CONTENT_OUTBOX: times[0] = &content.outbox.appended_at; break;
     case RK_CONTENT_WATERMARK: times[0] = &content.watermark.expires_at; break;
@@ -333,6 +374,9 @@ static enum rk_status all_give(const struct rk_machine *machine, rk_content_take
         RK_OBJECT_DEDUP, RK_OBJECT_SOURCE, RK_OBJECT_OUTBOX_ENTRY, RK_OBJECT_WATERMARK,
         RK_OBJECT_CACHE, RK_OBJECT_ENTRY,  RK_OBJECT_FENCE};
     enum rk_status status = kind_give(machine, RK_OBJECT_TOPIC, take, context);
+    if (status == RK_OK) status = kind_give(machine, RK_OBJECT_CONTROL, take, context);
+    if (status == RK_OK) status = kind_give(machine, RK_OBJECT_FLOW, take, context);
+    if (status == RK_OK) status = kind_give(machine, RK_OBJECT_TENANT, take, context);
     if (status == RK_OK) status = kind_give(machine, RK_OBJECT_JOBSET, take, context);
     rk_list_each (link, &machine->objects) {
         const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);

@@ -30,7 +30,9 @@ static enum rk_status topic_fill(struct rk_machine *machine,
     struct rk_topic *topic = NULL;
     if (!is_topic_name(content->name) || from->settings.rate_max > RK_FLOW_MAX ||
         from->settings.tenant_rate_max > RK_FLOW_MAX ||
-        from->settings.retry_jitter_ms > RK_DAY_MS)
+        from->settings.retry_jitter_ms > RK_DAY_MS ||
+        !rk_period_is_valid(from->settings.rate_period_ms) ||
+        !rk_period_is_valid(from->settings.tenant_rate_period_ms))
         return RK_ERANGE;
     if (rk_topic_find(machine, content->name) != NULL) return RK_OK;
     enum rk_status status = rk_topic_enter(machine, content->name, 0, &topic);
@@ -42,6 +44,34 @@ static enum rk_status topic_fill(struct rk_machine *machine,
     topic->expired = from->expired;
     topic->is_paused = from->is_paused;
     return rk_topic_configure(machine, topic, &from->settings);
+}
+
+static enum rk_status control_fill(struct rk_machine *machine,
+                                   const struct rk_content *content)
+{
+    const struct rk_content_control *from = &content->control;
+    const struct rk_control_state state = {
+        {from->in_flight_max, {from->rate_max, from->rate_period_ms}},
+        from->is_paused,
+        from->resume_at};
+    struct rk_topic *topic = rk_topic_find(machine, content->name);
+    if (topic == NULL || !rk_control_is_valid(content->key, &state)) return RK_ERANGE;
+    rk_topic_uncount(machine, topic);
+    return rk_control_set(machine, NULL, topic, content->key, state);
+}
+
+static enum rk_status bucket_fill(struct rk_machine *machine,
+                                  const struct rk_content *content)
+{
+    const struct rk_content_bucket *from = &content->bucket;
+    struct rk_topic *topic = rk_topic_find(machine, content->name);
+    if (topic == NULL || content->key.size > RK_NAME_MAX || from->period_ms == 0 ||
+        !rk_period_is_valid(from->period_ms) || from->fill_ms > UINT32_MAX)
+        return RK_ERANGE;
+    const struct rk_bucket bucket = {from->used, from->at, (uint32_t)from->period_ms,
+                                     (uint32_t)from->fill_ms};
+    return rk_flow_fill_bucket(machine, topic, from->is_tenant ? &content->key : NULL,
+                               bucket);
 }
 
 static void message_time(struct rk_machine *machine, struct rk_message *message,
@@ -242,6 +272,8 @@ enum rk_status rk_machine_fill(struct rk_machine *machine, const struct rk_conte
 {
     switch (content->kind) {
     case RK_CONTENT_TOPIC: return topic_fill(machine, content);
+    case RK_CONTENT_CONTROL: return control_fill(machine, content);
+    case RK_CONTENT_BUCKET: return bucket_fill(machine, content);
     case RK_CONTENT_MESSAGE: return message_fill(machine, content, number);
     case RK_CONTENT_WINDOW: return window_fill(machine, content, number);
     case RK_CONTENT_ROUTES: return routes_fill(machine, content);

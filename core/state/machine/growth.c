@@ -11,6 +11,7 @@
 #include "state/limiters.h"
 #include "state/limiters/table.h"
 #include "state/queues/tenants/flow.h"
+#include "state/queues/jobs/debounce.h"
 #include "state/queues/jobs/letters.h"
 #include "state/queues/outbox/outbox_queue.h"
 
@@ -155,6 +156,8 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
         if (in->publish_id.size != 0)
             add_record(growth, RK_HOLDS_PUBLISH_IDS,
                        RK_DEDUP_BYTES + 16 + in->publish_id.size);
+        const struct rk_ref replaced = rk_debounce_target(machine, topic, in);
+        if (replaced.run != NULL) growth->bytes += rk_ref_cost(replaced) + OBJECT_BYTES;
         if (is_fanout)
             add_copies(growth, machine, source, in);
         else
@@ -322,12 +325,17 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         if (rk_ref_exists(ref) && rk_ref_topic(ref)->settings.keep_ms != 0)
             growth->bytes += RK_JOB_BYTES + rk_ref_topic(ref)->name_size + 16;
     }
+    if (request->unique_key.size != 0)
+        growth->bytes += 2 * (RK_JOB_BYTES + request->topic.size + 16);
+    bool is_progress = request->op == RK_OP_QUEUE_PROGRESS;
+    if (is_progress) growth->bytes += ids->count * (RK_JOB_BYTES + RK_NAME_MAX + 32);
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
         growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
     if (request->reason.size != 0) growth->purpose = RK_FOR_REASONS;
     growth->ends_jobs = request->op == RK_OP_QUEUE_ACK;
     growth->result_bytes = ids->count * request->reason.size;
-    if (request->value.encoding != RK_ENCODING_NONE && machine->queues->jobs.count != 0) {
+    if (request->value.encoding != RK_ENCODING_NONE &&
+        (machine->queues->jobs.count != 0 || is_progress)) {
         growth->result_bytes = request->value.bytes.size;
         growth->bytes += request->value.bytes.size + 16;
         growth->shared_bytes += ids->count * (request->value.bytes.size + 16);
@@ -369,6 +377,39 @@ static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *m
     growth->bytes += request->value.bytes.size;
     growth->spillable_bytes += request->value.bytes.size;
     growth->purpose = RK_FOR_MOVING;
+}
+
+/* What has a control or messages can always be paused, limited and resumed. */
+static void grow_by_control(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_request *request)
+{
+    uint8_t bytes[RK_CONTROL_NAME_MAX];
+    const struct rk_slice name = rk_control_name(bytes, request);
+    const struct rk_topic *topic = use_topic(growth, machine, request->topic);
+    bool is_known =
+        topic != NULL &&
+        (name.size == 0 || rk_control_find(topic, name) != NULL ||
+         (request->group.size != 0
+              ? rk_ref_exists(rk_group_next(topic, rk_digest_of(request->group), 0))
+              : rk_tenant_find(topic, request->tenant) != NULL));
+    bool removes = request->op == RK_OP_QUEUE_PLAN
+                       ? request->in_flight_max == 0 && request->rate_max == 0
+                       : request->op == RK_OP_QUEUE_RESUME && topic != NULL;
+    growth->purpose = is_known || removes ? RK_FOR_FREEING : RK_FOR_SETTINGS;
+    growth->bytes += RK_FLOW_BYTES + RK_TENANT_BYTES;
+    if (name.size != 0 || request->for_ms != 0)
+        growth->bytes += RK_CONTROL_BYTES + name.size;
+}
+
+/* Each removed message may leave a job record. */
+static void grow_by_removal(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_request *request)
+{
+    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    growth->bytes += OBJECT_BYTES;
+    if (topic != NULL && topic->settings.keep_ms != 0)
+        growth->bytes += smaller(request->limit, topic->message_count) *
+                         (RK_JOB_BYTES + topic->name_size + 16);
 }
 
 /* The tags that a given cache has are free. Without one, all count, because earlier
@@ -506,7 +547,7 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
                           request->keys.count + request->entry_count;
     *out = (struct rk_growth){.purpose = purpose_of(info)};
     name_of(out, info, request);
-    if (request->report_duplicates) line_count *= 2;
+    if (request->op == RK_OP_QUEUE_PUBLISH && rk_publish_reports(request)) line_count *= 2;
 
     switch (request->op) {
     case RK_OP_QUEUE_PUBLISH:
@@ -517,10 +558,8 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     case RK_OP_QUEUE_CONFIGURE:
     case RK_OP_QUEUE_PAUSE:
     case RK_OP_QUEUE_RESUME:
-        out->purpose = use_topic(out, machine, request->topic) != NULL ? RK_FOR_FREEING
-                                                                       : RK_FOR_SETTINGS;
-        out->bytes += RK_FLOW_BYTES + RK_TENANT_BYTES;
-        break;
+    case RK_OP_QUEUE_PLAN: grow_by_control(out, machine, request); break;
+    case RK_OP_QUEUE_REMOVE: grow_by_removal(out, machine, request); break;
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD:
     case RK_OP_CACHE_CONFIGURE: grow_by_cache_write(out, machine, request); break;

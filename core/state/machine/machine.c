@@ -112,7 +112,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_archive_classes,     rk_pack_classes,     rk_calendar_classes,
     rk_last_backup_classes, rk_jobset_classes,   rk_set_row_classes,
     rk_forwarding_classes,  rk_set_key_classes,  rk_limiter_classes,
-    rk_set_marker_classes,
+    rk_set_marker_classes,  rk_control_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */
@@ -319,7 +319,7 @@ static bool may_suspend(const struct rk_machine *machine, enum rk_op op)
     return op == RK_OP_QUEUE_CONSUME || op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK ||
            op == RK_OP_QUEUE_EXTEND || op == RK_OP_QUEUE_PROGRESS ||
            op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_REDRIVE || op == RK_OP_COMPACT ||
-           op == RK_OP_DELIVER;
+           op == RK_OP_DELIVER || op == RK_OP_QUEUE_PUBLISH;
 }
 
 /* An entry that may be suspended is decoded from a copy, which outlives the call. */

@@ -7,6 +7,7 @@
 #include "state/queues/cold/cold.h"
 #include "state/queues/tenants/flow.h"
 #include "state/queues/jobs/jobs.h"
+#include "state/queues/operations/selection.h"
 #include "state/queues/outbox/outbox_queue.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
@@ -14,7 +15,7 @@
 
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
-_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 5,
+_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 4,
                "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_dedup) <= RK_DEDUP_BYTES, "logical bytes follow memory");
 
@@ -167,6 +168,7 @@ static void topic_free(struct rk_object *object)
     }
     rk_map_fini(&topic->groups);
     rk_ready_fini(&topic->ready);
+    rk_controls_free(topic->controls);
     rk_free(topic->ttl_steps);
     rk_free(topic);
 }
@@ -204,7 +206,8 @@ void rk_message_encode_record(const struct rk_machine *machine,
 
 bool rk_message_parts_are_valid(const struct rk_message_parts *parts)
 {
-    return parts->group.size <= RK_NAME_MAX && parts->tenant.size <= RK_NAME_MAX &&
+    size_t group_max = rk_group_is_hidden(parts->group) ? RK_GROUP_MAX : RK_NAME_MAX;
+    return parts->group.size <= group_max && parts->tenant.size <= RK_NAME_MAX &&
            parts->source.size <= RK_NAME_MAX;
 }
 
@@ -377,6 +380,10 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_CONFIGURE, rk_queue_configure, NULL},
     {RK_OP_QUEUE_PAUSE, rk_queue_pause, NULL},
     {RK_OP_QUEUE_RESUME, rk_queue_resume, NULL},
+    {RK_OP_QUEUE_PLAN, rk_queue_plan, NULL},
+    {RK_OP_QUEUE_REMOVE, rk_queue_remove, NULL},
+    {RK_OP_QUEUE_CONTROLS, NULL, rk_queue_controls},
+    {RK_OP_QUEUE_GROUPS, NULL, rk_queue_groups},
     {RK_OP_QUEUE_PURGE, rk_queue_purge, NULL},
     {RK_OP_QUEUE_REDRIVE, rk_queue_redrive, NULL},
     {RK_OP_QUEUE_DROP, rk_queue_drop, NULL},

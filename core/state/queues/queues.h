@@ -11,6 +11,7 @@
 #define RK_STATE_QUEUES_H
 
 #include "api/contracts/dead_letter.h"
+#include "api/delivery_id.h"
 #include "state/kernel/tree.h"
 #include "state/backlog.h"
 #include "state/calendar.h"
@@ -47,6 +48,7 @@ enum rk_message_state { /* stand in records */
 /* Of a topic that nobody configured. */
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead);
 
+struct rk_controls;
 struct rk_lane;
 struct rk_outbox;
 struct rk_tenant;
@@ -81,7 +83,8 @@ struct rk_topic {
     uint64_t purged_order; /* messages up to it are gone; their memory follows in slices */
     uint64_t published, delivered, acked, failed, expired;
     /* What is gone for every request, and is being removed in steps: in an outbox's queue
-     * the messages up to this order, and otherwise the windows up to this object ID. */
+     * the messages up to this order, and otherwise the windows, controls and tenants up to
+     * this object ID. */
     uint64_t dropped;
     struct rk_outbox *outbox; /* not NULL: it is that one's queue; see outbox_queue.h */
     uint64_t mark; /* what had happened to it when its timer last looked, since machine
@@ -116,8 +119,9 @@ struct rk_topic {
     } cold;
     struct rk_ready ready; /* of the messages without a tenant */
     struct rk_flow *flow;  /* NULL: no tenants and no limits on delivery; see flow.h */
-    struct rk_tree dead_letters; /* struct rk_dead_letter, by order */
-    struct rk_list changed;      /* in rk_queues.changed while not in the totals */
+    struct rk_controls *controls; /* owned; NULL: no plans or pauses; see controls.h */
+    struct rk_tree dead_letters;  /* struct rk_dead_letter, by order */
+    struct rk_list changed;       /* in rk_queues.changed while not in the totals */
     struct rk_rank by_size, by_traffic, by_spillable;
     uint8_t name[];
 };
@@ -364,6 +368,9 @@ RK_MUST_CHECK enum rk_status rk_group_unblock(struct rk_machine *machine,
                                               struct rk_apply *apply,
                                               struct rk_topic *topic,
                                               struct rk_digest digest);
+/* Withdraws that offer, because the group is paused. */
+void rk_group_block(const struct rk_machine *machine, struct rk_topic *topic,
+                    struct rk_digest digest);
 /* Puts a message, whose order, state and timer are set, into a topic. apply may be NULL:
  * no event then (restore). RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_attach(struct rk_machine *machine,
@@ -384,6 +391,16 @@ RK_MUST_CHECK enum rk_status rk_message_detach(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_message_lift(struct rk_machine *machine,
                                              struct rk_apply *apply,
                                              struct rk_message *message);
+/* Tells the waits for a job that its state, attempts or progress may have changed. */
+static inline void rk_job_announce(const struct rk_apply *apply,
+                                   const struct rk_topic *topic, uint64_t number)
+{
+    const struct rk_machine_output *output = apply != NULL ? apply->output : NULL;
+    if (output != NULL && output->job_ended != NULL)
+        output->job_ended(output->context,
+                          &(struct rk_delivery_id){.slot = topic->slot, .message = number},
+                          RK_ENDING_PENDING);
+}
 /* Changes the state and what follows from it; not the timer. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,
                                              struct rk_message *message,
@@ -483,6 +500,9 @@ struct rk_slice rk_dedup_key(const struct rk_dedup *dedup); /* as the client gav
  */
 uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
                        bool is_unique, struct rk_slice key, uint64_t now);
+/* The message of the topic that a unique key stands for, or none. */
+struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
+                              const struct rk_topic *topic, struct rk_slice key);
 /* Gives a thawed message its unique key back, given as in rk_dedup.key. RK_EPROTO,
  * RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_dedup_thaw(struct rk_machine *machine,
@@ -512,6 +532,12 @@ RK_MUST_CHECK enum rk_status rk_windows_sweep(struct rk_machine *machine,
 /* --- queues_publish.c */
 
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply);
+/* Enters a message into the touched fields->topic. It keeps the given order, published_ms,
+ * attempt, is_settled and unique. A `number` of 0 gives it a new one. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status
+rk_message_store(struct rk_message **out, struct rk_machine *machine,
+                 struct rk_apply *apply, struct rk_message *fields,
+                 const struct rk_message_in *in, struct rk_slice tag, uint64_t number);
 /* Stores a member of a job set in a touched topic, whatever its limits and subscriptions.
  * If it is a duplicate, *number is that of the first message. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_topic_store(struct rk_machine *machine,
@@ -563,6 +589,9 @@ enum rk_status rk_queue_extend(struct rk_machine *machine, struct rk_apply *appl
 enum rk_status rk_queue_return(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_progress(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *apply);
+/* Removes one message as queue.delete does. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_ref_delete(struct rk_machine *machine,
+                                           struct rk_apply *apply, struct rk_ref ref);
 /* Its history ends: in flight, it is ready again, and was not handed out. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_retire(struct rk_machine *machine,
                                                struct rk_apply *apply,
@@ -578,6 +607,7 @@ enum rk_status rk_message_collect(struct rk_machine *machine, struct rk_apply *a
 enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_pause(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_resume(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_queue_plan(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_purge(struct rk_machine *machine, struct rk_apply *apply);
 
 /* --- queues_redrive.c */

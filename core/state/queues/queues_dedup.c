@@ -65,6 +65,16 @@ uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *
     return holder == NULL || !rk_message_is_purged(holder) ? dedup->message : 0;
 }
 
+struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
+                              const struct rk_topic *topic, struct rk_slice key)
+{
+    const struct rk_delivery_id id = {
+        .slot = topic->slot,
+        .message = rk_dedup_find(machine, topic, true, key, machine->time_ms)};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : (struct rk_ref){0};
+}
+
 static enum rk_status dedup_remove(struct rk_machine *machine, struct rk_dedup *dedup)
 {
     enum rk_status status = rk_object_touch(machine, &dedup->object);

@@ -66,6 +66,7 @@ enum rk_status rk_topic_enter(struct rk_machine *machine, struct rk_slice name, 
 /* Windows that remain stay linked to each other until they expire. */
 void rk_topic_leave(struct rk_machine *machine, struct rk_topic *topic)
 {
+    RK_ASSERT(topic->controls == NULL);
     rk_topic_forget_figures(machine, topic);
     rk_object_leave(machine, &topic->object);
     rk_list_remove(&topic->windows);
@@ -110,8 +111,8 @@ uint32_t rk_message_cost(const struct rk_message *message)
 
 uint32_t rk_publish_cost(const struct rk_message_in *in)
 {
-    return cost_of(in->data.bytes.size + rk_headers_size(in->headers) + in->group.size +
-                   in->tenant.size +
+    return cost_of(in->data.bytes.size + rk_headers_size(in->headers) +
+                   rk_stored_group_size(in) + in->tenant.size +
                    (in->origin.is_dead_letter ? in->origin.source.size : 0));
 }
 
@@ -220,7 +221,7 @@ static void reschedule(struct rk_apply *apply, struct rk_tenant *tenant, uint8_t
     const struct rk_flow *flow = tenant->flow;
     rk_tenant_schedule(tenant);
     if (before == RK_MESSAGE_IN_FLIGHT && (flow->topic->settings.in_flight_max != 0 ||
-                                           flow->topic->settings.tenant_in_flight_max != 0))
+                                           rk_tenant_limits(tenant).in_flight_max != 0))
         rk_topic_tell_ready(apply, flow->topic);
 }
 
@@ -228,7 +229,8 @@ static bool is_poppable(const struct rk_message *message)
 {
     return message->state == RK_MESSAGE_READY && !rk_message_is_purged(message) &&
            (message->group == NULL ||
-            rk_group_next(message->topic, message->group->digest, 0).hot == message);
+            (rk_group_next(message->topic, message->group->digest, 0).hot == message &&
+             !rk_group_is_paused(message->topic, message->group->digest)));
 }
 
 enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *apply,
@@ -261,6 +263,7 @@ enum rk_status rk_message_arrive(struct rk_machine *machine, struct rk_apply *ap
         rk_timer_start_at(machine, &message->object, message->expires_at);
     else
         rk_timer_stop(machine, &message->object);
+    rk_job_announce(apply, topic, message->object.id);
     enum rk_status status = rk_message_attach(machine, apply, message, topic);
     if (status != RK_OK || topic->jobsets.all == 0) return status;
     return machine->queues->sets->arrived(machine, apply, message);
@@ -278,9 +281,24 @@ enum rk_status rk_group_unblock(struct rk_machine *machine, struct rk_apply *app
         return status;
     }
     if (first.hot == NULL || first.hot->state != RK_MESSAGE_READY ||
-        rk_message_is_purged(first.hot) || rk_ready_has(first.hot))
+        rk_message_is_purged(first.hot) || rk_ready_has(first.hot) ||
+        rk_group_is_paused(topic, digest))
         return RK_OK;
     return ready_insert(apply, first.hot, tenant_of(first.hot));
+}
+
+void rk_group_block(const struct rk_machine *machine, struct rk_topic *topic,
+                    struct rk_digest digest)
+{
+    const struct rk_ref first = rk_group_next(topic, digest, 0);
+    if (!rk_ref_exists(first) || rk_ref_is_purged(first)) return;
+    struct rk_tenant *tenant = rk_ref_tenant(machine, first);
+    struct rk_ready *ready = tenant != NULL ? tenant->ready : &topic->ready;
+    if (first.hot != NULL)
+        rk_ready_remove(ready, first.hot);
+    else if ((first.run->flags[first.slot] & RK_SLOT_POPPABLE) != 0)
+        rk_ready_remove_cold(ready, rk_slot_lane(first), first.slot);
+    if (tenant != NULL) rk_tenant_schedule(tenant);
 }
 
 static enum rk_status detach(struct rk_machine *machine, struct rk_apply *apply,
@@ -325,6 +343,7 @@ enum rk_status rk_message_move(struct rk_apply *apply, struct rk_message *messag
     count(message, tenant, UINT64_MAX);
     message->state = (uint8_t)state;
     count(message, tenant, 1);
+    rk_job_announce(apply, message->topic, message->object.id);
     if (is_poppable(message)) return ready_insert(apply, message, tenant);
     if (tenant != NULL) reschedule(apply, tenant, before);
     return RK_OK;

@@ -122,8 +122,14 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
         return topic_account(machine, AREA_UNCOUNTED,
                              AS(rk_outbox_entry)->outbox->source->name_node.name);
     case RK_OBJECT_TENANT:
-        return topic_account(machine, AREA_UNCOUNTED,
+        /* A bucket with a period of a second is gone too soon to count. */
+        return topic_account(machine,
+                             AS(rk_tenant)->bucket.period_ms != 0 ? RK_HOLDS_MESSAGES
+                                                                  : AREA_UNCOUNTED,
                              rk_topic_name(AS(rk_tenant)->flow->topic));
+    case RK_OBJECT_CONTROL:
+        topic = (void *)rk_object_find(machine, RK_OBJECT_TOPIC, AS(rk_control)->topic_id);
+        return topic_account(machine, RK_HOLDS_MESSAGES, rk_topic_name(topic));
     case RK_OBJECT_ENTRY:
         return account_of(machine, RK_HOLDS_CACHES, rk_cache_name(AS(rk_entry)->cache),
                           rk_entry_key(AS(rk_entry)));
@@ -243,6 +249,7 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_OUTBOX_ENTRY, RK_HOLDS_MESSAGES},
         {RK_OBJECT_RUN, RK_HOLDS_MESSAGES},
         {RK_OBJECT_TENANT, RK_HOLDS_MESSAGES},
+        {RK_OBJECT_CONTROL, RK_HOLDS_MESSAGES},
         {RK_OBJECT_JOBSET, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_PAGE, RK_HOLDS_MESSAGES},
         {RK_OBJECT_SET_VALUE, RK_HOLDS_MESSAGES},

@@ -3,6 +3,7 @@
 
 #include "api/contracts/dead_letter.h"
 #include "api/contracts/outbox.h"
+#include "api/contracts/selection.h"
 #include "base/alloc.h"
 #include "base/hash.h"
 #include "base/slot.h"
@@ -48,7 +49,8 @@ static uint64_t member_bytes(struct rk_slice jobset)
 
 static struct rk_amount message_cost(const struct rk_message_in *message)
 {
-    uint64_t size = message->data.bytes.size + message->group.size + message->tenant.size;
+    uint64_t size =
+        message->data.bytes.size + rk_stored_group_size(message) + message->tenant.size;
     for (uint32_t i = 0; i < message->headers.count; i++)
         size +=
             message->headers.items[i].name.size + message->headers.items[i].value.size + 4;
@@ -198,6 +200,14 @@ static bool charge_jobset(struct write *write, const struct rk_request *request)
                         stored(bytes, 0));
 }
 
+static bool charge_control(struct write *write, const struct rk_request *request)
+{
+    uint8_t name[RK_CONTROL_NAME_MAX];
+    write->area = RK_QUOTA_TOPICS;
+    return charge_rules(write, rule_of_topic(write->module, request->topic), RK_SLICE_EMPTY,
+                        stored(RK_CONTROL_BYTES + rk_control_name(name, request).size, 1));
+}
+
 static uint64_t entry_bytes(uint64_t value_size, struct rk_strings tags)
 {
     return padded(value_size) + (tags.count != 0 ? (tags.count + 1) * TAG_LINK_BYTES : 0);
@@ -328,6 +338,10 @@ rk_write_charger *rk_write_charger_of(const struct rk_request *request)
     case RK_OP_QUEUE_PUBLISH: return charge_topic;
     case RK_OP_QUEUE_REDRIVE: return charge_redrive;
     case RK_OP_JOBSET_OPEN: return charge_jobset;
+    case RK_OP_QUEUE_PAUSE: return rk_request_has_selector(request) ? charge_control : NULL;
+    case RK_OP_QUEUE_PLAN:
+        return request->in_flight_max != 0 || request->rate_max != 0 ? charge_control
+                                                                     : NULL;
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD: return charge_cache;
     case RK_OP_LOCK_ACQUIRE: return charge_locks;

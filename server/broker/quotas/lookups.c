@@ -1,6 +1,6 @@
 /* Before a write is rejected, lookups correct its estimate and its standing. The write may
- * be a retry, replace a cache entry, concern a lock that exists, or go to a topic that is
- * not the cause of the shortage. */
+ * be a retry, replace a cache entry, concern a lock or a tenant that exists, or go to a
+ * topic that is not the cause of the shortage. */
 #include "broker/quotas/write.h"
 
 static void set_cost(struct write *write, uint64_t bytes)
@@ -94,6 +94,42 @@ static void look_up_jobset(struct write *write)
     RK_SET(&request, TOPIC);
     RK_SET(&request, NAME);
     start(write, &request, on_jobset);
+}
+
+static void ask_for_selected(struct write *write, enum rk_op op, rk_broker_done done)
+{
+    struct rk_request request;
+    rk_request_init(&request, op);
+    request.topic = write->request->topic;
+    request.tenant = write->request->tenant;
+    request.group = write->request->group;
+    request.limit = 1;
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, LIMIT);
+    rk_fields_add(request.given,
+                  request.tenant.size != 0 ? RK_FIELD_BY_TENANT : RK_FIELD_BY_GROUP);
+    start(write, &request, done);
+}
+
+static void on_messages(void *context, const struct rk_reply *reply)
+{
+    struct write *write = ended(context);
+    if (reply->status == RK_OK && reply->tenant_count + reply->message_count != 0)
+        set_cost(write, 0);
+}
+
+/* A full quota must not keep an operator from stopping whatever has filled it. */
+static void on_control(void *context, const struct rk_reply *reply)
+{
+    struct write *write = ended(context);
+    if (reply->status != RK_OK) return;
+    if (reply->control_count != 0)
+        set_cost(write, 0);
+    else if (write->op == RK_OP_QUEUE_PAUSE)
+        ask_for_selected(write,
+                         write->request->tenant.size != 0 ? RK_OP_QUEUE_TENANTS
+                                                          : RK_OP_QUEUE_PEEK,
+                         on_messages);
 }
 
 static bool comes_from_quota(const struct write *write)
@@ -190,6 +226,8 @@ static void look_up(struct write *write)
         look_up_entry(write);
     } else if (write->op == RK_OP_JOBSET_OPEN) {
         look_up_jobset(write);
+    } else if (write->op == RK_OP_QUEUE_PAUSE || write->op == RK_OP_QUEUE_PLAN) {
+        ask_for_selected(write, RK_OP_QUEUE_CONTROLS, on_control);
     } else if (write->op == RK_OP_QUEUE_ACK && original->message_count == 0) {
         write->lookup = LOOKUP_DONE;
     } else if (write->op == RK_OP_QUEUE_ACK) {

@@ -108,7 +108,10 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
         return RK_OK;
     }
     switch (rk_op_info(request->op)->group) {
-    case RK_GROUP_ID: return route_ids(node, request, group, error);
+    case RK_GROUP_ID:
+        if (request->unique_key.size == 0) return route_ids(node, request, group, error);
+        *group = rk_slot_map_group(&node->slots, rk_topic_base(request->topic));
+        break;
     case RK_GROUP_TOPIC:
         *group = request->topic.size == 0
                      ? RK_ROUTE_MANY

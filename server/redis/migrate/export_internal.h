@@ -24,6 +24,7 @@ struct rk_export {
     struct rk_export_topic *topics, **last;
     struct rk_export_topic *topic;   /* whose messages are read */
     struct rk_content_routes routes; /* of that topic */
+    bool is_extended;                /* likewise; only such a topic has controls */
     struct rk_redis_script script;
     uint64_t cursor;
     uint32_t node; /* being scanned */
@@ -52,6 +53,10 @@ void rk_export_topics_free(struct rk_export *export);
 /* Runs queue_export.lua on export->topic until `heard` sets export->cursor to 0. */
 enum rk_status rk_export_pages(struct rk_export *export, const char *op,
                                rk_offline_heard *heard);
+/* export_controls.c: the plans, pauses and token buckets of export->topic. Those of the
+ * topic as a whole are in its `:info`. */
+void rk_export_topic_limits(struct rk_export *export, const struct redisReply *info);
+enum rk_status rk_export_controls(struct rk_export *export);
 /* export_jobsets.c: the job sets of export->topic. */
 enum rk_status rk_export_jobsets(struct rk_export *export);
 /* export_outboxes.c: the routes and outbox entries of export->topic. */

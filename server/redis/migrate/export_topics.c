@@ -128,8 +128,11 @@ static void on_info(void *context, const struct redisReply *info)
         (struct rk_content_routes){.version = number_of(info, "routes_version"),
                                    .seq = number_of(info, "seq"),
                                    .unrouted = number_of(info, "unrouted")};
+    export->is_extended = false;
     if (rk_export_field(info, "order") == NULL) return; /* it was listed, and never made */
+    export->is_extended = number_of(info, "extended") != 0;
     rk_export_give(export, &content, RK_SLICE_EMPTY);
+    rk_export_topic_limits(export, info);
 }
 
 /* --- messages ------------------------------------------------------------------------- */
@@ -250,6 +253,7 @@ enum rk_status rk_export_pages(struct rk_export *export, const char *op,
 static enum rk_status topic_read(struct rk_export *export)
 {
     enum rk_status status = script_run(export, "topic", on_info);
+    if (status == RK_OK && export->is_extended) status = rk_export_controls(export);
     if (status == RK_OK) status = rk_export_jobsets(export);
     if (status == RK_OK) status = rk_export_pages(export, "messages", on_page);
     return status == RK_OK ? rk_export_outboxes(export) : status;

@@ -23,6 +23,8 @@ static const char *const kinds[] = {
     [RK_CONTENT_WATERMARK] = "relay watermarks",
     [RK_CONTENT_JOBSET] = "job sets",
     [RK_CONTENT_JOBSET_ROW] = "jobs in sets",
+    [RK_CONTENT_CONTROL] = "plans and pauses",
+    [RK_CONTENT_BUCKET] = "used delivery rates",
 };
 
 static const char *const reasons[] = {
@@ -304,6 +306,8 @@ enum rk_status rk_import_take(void *context, const struct rk_content *content)
     case RK_CONTENT_WATERMARK: return rk_import_watermark(import, content);
     case RK_CONTENT_JOBSET: return rk_import_jobset(import, content);
     case RK_CONTENT_JOBSET_ROW: return rk_import_jobset_row(import, content);
+    case RK_CONTENT_CONTROL: return rk_import_control(import, content);
+    case RK_CONTENT_BUCKET: return rk_import_bucket(import, content);
     case RK_CONTENT_CACHE: return rk_import_cache(import, content);
     case RK_CONTENT_ENTRY: return rk_import_entry(import, content);
     default: return rk_import_cache_fence(import, content);

@@ -69,6 +69,10 @@ enum rk_status rk_import_topic_fence(struct rk_import *import,
 /* Prints a message ID, and returns its size. 0: the topic does not exist. */
 size_t rk_import_id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_SIZE],
                           struct rk_slice name, uint64_t number);
+/* import_controls.c: likewise. */
+enum rk_status rk_import_control(struct rk_import *import,
+                                 const struct rk_content *content);
+enum rk_status rk_import_bucket(struct rk_import *import, const struct rk_content *content);
 /* import_jobsets.c: likewise. */
 enum rk_status rk_import_jobset(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_jobset_row(struct rk_import *import,

@@ -5,6 +5,7 @@
 #include "api/contracts/dead_letter.h"
 #include "api/contracts/message_clock.h"
 #include "api/contracts/outbox.h"
+#include "api/contracts/selection.h"
 #include "base/slot.h"
 #include "redis/lua/layout.h"
 #include "redis/queues/store_internal.h"
@@ -225,6 +226,8 @@ uint32_t rk_args_grow(struct rk_args *args, uint32_t count);
 void rk_args_set(struct rk_args *args, uint32_t at, struct rk_slice item); /* borrows */
 void rk_args_number(struct rk_args *args, uint32_t at, uint64_t number);
 void rk_args_buf(struct rk_args *args, uint32_t at, const struct rk_buf *text); /* copies */
+void rk_args_copy(struct rk_args *args, uint32_t at, struct rk_slice text);
+void rk_args_selector(struct rk_args *args, uint32_t at, const struct rk_request *request);
 void rk_args_id(struct rk_args *args, uint32_t at, const struct rk_delivery_id *id);
 /* Topic prefixes, each followed by a NUL. */
 void rk_args_scope(struct rk_args *args, uint32_t at, struct rk_strings scope,
@@ -409,9 +412,14 @@ void rk_ids_start(struct rk_ask *call);
 void rk_finished_start(struct rk_ask *call);
 /* queue.job, internal.message_usage and internal.forwardings */
 void rk_job_start(struct rk_ask *call);
+void rk_job_by_key_start(struct rk_ask *call); /* with the topic held */
 void rk_letter_find_start(struct rk_ask *call);
 /* False: this message on the wake channel is not about ended jobs. */
 bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload);
+
+/* --- queues_overview.c */
+
+void rk_overview_start(struct rk_ask *call); /* tenants, controls, groups */
 
 /* --- queues_walk.c */
 

@@ -46,7 +46,9 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
     struct rk_slice asked = call->request.topic;
     struct rk_job_out job;
     struct rk_reply out = {0};
-    if (rk_answer_is(reply, RK_ENOENT) && rk_index_doubt(call)) return;
+    if (rk_answer_is(reply, RK_ENOENT) && call->request.unique_key.size == 0 &&
+        rk_index_doubt(call))
+        return;
     if (!rk_script_ok(call, reply)) return;
     enum rk_status status = reply->elements >= RK_JOB_OUT_END
                                 ? tries_read(call->store, reply, &out)
@@ -63,6 +65,7 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
         return;
     }
     out.job = &job;
+    out.id = rk_answer_text_at(reply, RK_JOB_OUT_ID);
     rk_ask_answer(call, &out);
 }
 
@@ -101,10 +104,10 @@ static void letter_read(struct rk_ask *call, const struct redisReply *reply)
     struct rk_job_out job;
     struct rk_reply out = {0};
     if (!rk_script_ok(call, reply)) return;
-    if (reply->elements >= RK_LETTER_OUT_END) {
+    if (reply->elements >= RK_JOB_OUT_END) {
         job_read(reply, &job);
         out.job = &job;
-        out.id = rk_answer_text_at(reply, RK_LETTER_OUT_ID);
+        out.id = rk_answer_text_at(reply, RK_JOB_OUT_ID);
     }
     rk_ask_answer(call, &out);
 }
@@ -121,6 +124,21 @@ void rk_letter_find_start(struct rk_ask *call)
     rk_args_begin(&args, call, "letter_find", RK_LOOKUP_END, 0);
     rk_args_id(&args, RK_LOOKUP_ID, &id);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, letter_read);
+}
+
+static void set_wait(struct rk_args *args, const struct rk_request *request)
+{
+    rk_args_number(args, RK_LOOKUP_WAIT,
+                   request->after_revision.size != 0 ? 2 : request->wait_ms != 0);
+}
+
+void rk_job_by_key_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    rk_args_begin(&args, call, "job", RK_LOOKUP_END, 0);
+    rk_args_set(&args, RK_LOOKUP_KEY, call->request.unique_key);
+    set_wait(&args, &call->request);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, answered);
 }
 
 static void ask_topic(struct rk_ask *call, struct rk_slice name)
@@ -146,7 +164,7 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
     id.attempt = 0;
     rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, RK_LOOKUP_END, 0);
     rk_args_id(&args, RK_LOOKUP_ID, &id);
-    rk_args_number(&args, RK_LOOKUP_IS_WAIT, call->request.wait_ms != 0);
+    set_wait(&args, &call->request);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL,
                  op == RK_OP_MESSAGE_USAGE ? usage_read
                  : op == RK_OP_FORWARDINGS ? forwardings_read
@@ -169,7 +187,7 @@ bool rk_jobs_announced(struct rk_store *store, struct rk_slice payload)
         struct rk_delivery_id id;
         if (end < payload.size && payload.data[end] != ' ') continue;
         const struct rk_slice word = rk_slice_of(payload.data + start, end - start);
-        for (enum rk_ending i = RK_ENDING_DONE; start == 1 && i < RK_ENDINGS; i++)
+        for (enum rk_ending i = RK_ENDING_DONE; start == 1 && i <= RK_ENDING_PENDING; i++)
             if (rk_slice_is_equal(word, rk_ending_text(i))) ending = i;
         start = end + 1;
         if (rk_delivery_id_parse(&id, word) != RK_OK) continue;

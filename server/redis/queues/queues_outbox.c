@@ -65,14 +65,15 @@ void rk_routes_start(struct rk_ask *call)
 
 /* --- reading --- */
 
-/* A decimal number and the space after it. */
-static uint64_t decimal_take(struct rk_reader *reader)
+/* A decimal number and the byte after it. Unless `end` is NULL, that can also be a plus. */
+static uint64_t number_take(struct rk_reader *reader, uint8_t *end)
 {
     uint64_t number = 0;
-    for (uint8_t byte; (byte = rk_read_u8(reader)) != ' ' && !reader->is_failed;) {
-        if (byte < '0' || byte > '9') reader->is_failed = true;
+    uint8_t byte;
+    while ((byte = rk_read_u8(reader)) >= '0' && byte <= '9')
         number = number * 10 + (uint8_t)(byte - '0');
-    }
+    if (byte != ' ' && (byte != '+' || end == NULL)) reader->is_failed = true;
+    if (end != NULL) *end = byte;
     return number;
 }
 
@@ -86,16 +87,20 @@ enum rk_status rk_outbox_entry_parse(struct rk_message_in *out, struct rk_slice 
     struct rk_reader reader;
     rk_reader_init(&reader, bytes);
     memset(out, 0, sizeof(*out));
-    out->origin.stream = decimal_take(&reader);
-    out->origin.is_dead_letter = decimal_take(&reader) != 0;
-    out->priority = (uint8_t)decimal_take(&reader);
-    out->unique_scope = (uint8_t)decimal_take(&reader);
-    out->deliver_at = decimal_take(&reader);
-    out->ttl_ms = decimal_take(&reader);
+    out->origin.stream = number_take(&reader, NULL);
+    out->origin.is_dead_letter = number_take(&reader, NULL) != 0;
+    out->priority = (uint8_t)number_take(&reader, NULL);
+    uint8_t end;
+    out->unique_scope = (uint8_t)number_take(&reader, &end);
+    out->replaces = end == '+';
+    if (out->replaces) out->delay_max_ms = number_take(&reader, NULL);
+    out->deliver_at = number_take(&reader, NULL);
+    out->ttl_ms = number_take(&reader, NULL);
     for (size_t i = 0; i < TEXTS; i++)
-        sizes[i] = decimal_take(&reader);
+        sizes[i] = number_take(&reader, NULL);
     for (size_t i = 0; i < TEXTS; i++)
         *texts[i] = rk_read_bytes(&reader, sizes[i]);
+    if (out->replaces) out->group = RK_SLICE_EMPTY; /* it follows from the key */
     struct rk_slice body = rk_read_bytes(&reader, rk_reader_left(&reader));
     if (reader.is_failed) return RK_EPROTO;
     return rk_body_decode(&out->data, &out->headers, body, arena);

@@ -94,8 +94,8 @@ uint64_t rk_body_encode(struct rk_buf *out, const struct rk_message_in *in)
         rk_buf_blob(out, in->headers.items[i].name);
         rk_buf_blob(out, in->headers.items[i].value);
     }
-    return RK_STORE_COST(in->data.bytes.size + out->size - headers_at + in->group.size +
-                         in->tenant.size);
+    return RK_STORE_COST(in->data.bytes.size + out->size - headers_at +
+                         rk_stored_group_size(in) + in->tenant.size);
 }
 
 enum rk_status rk_body_decode(struct rk_value *data, struct rk_headers *headers,
@@ -152,7 +152,8 @@ enum rk_status rk_message_read(const struct rk_ask *call, const struct redisRepl
             out->failures = (uint32_t)rk_answer_number(line, RK_LINE_FAILURES);
         out->alone =
             (is_delivery || has_failures) && rk_answer_number(line, RK_LINE_ALONE) != 0;
-        out->last_attempt = rk_answer_number(line, RK_LINE_LAST_ATTEMPT) != 0;
+        out->is_final = rk_answer_number(line, RK_LINE_IS_FINAL) != 0;
+        out->last_attempt = out->is_final && out->alone;
     }
     out->id = out->message_id;
     enum rk_status status =
@@ -198,6 +199,9 @@ void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)
         .tenants = rk_answer_number(reply, RK_INFO_TENANTS),
         .jobsets_open = rk_answer_number(reply, RK_INFO_SETS_OPEN),
         .jobsets_running = rk_answer_number(reply, RK_INFO_SETS_RUNNING),
+        .plans = rk_answer_number(reply, RK_INFO_PLANS),
+        .pauses = rk_answer_number(reply, RK_INFO_PAUSES),
+        .resume_at = rk_answer_number(reply, RK_INFO_RESUME_AT),
         .dead_topic = rk_answer_text_at(reply, RK_INFO_DEAD_TOPIC),
     };
     size_t at = RK_INFO_END;

@@ -8,7 +8,10 @@
 
 enum { FIND_LOOKS = 2000, /* names in one call: about a millisecond of Redis */ SUMS = 11 };
 enum { LINE = 13, MORE = 3 /* numbers that follow either, unless they are 0 */ };
-enum { SETS = 2 }; /* numbers after those, and in a line after the size of its jobs */
+enum {
+    SETS = 2,
+    CONTROLS = 2
+}; /* numbers after those, and in a line after the size of its jobs */
 
 /* --- lines --------------------------------------------------------------------------- */
 
@@ -29,7 +32,8 @@ static uint32_t numbers_read(const struct redisReply *reply, size_t at, uint64_t
 
 /* A topic's line and the line of sums have their counters in the same places. */
 static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
-                                      const uint64_t more[MORE], const uint64_t sets[SETS])
+                                      const uint64_t more[MORE], const uint64_t sets[SETS],
+                                      const uint64_t controls[CONTROLS])
 {
     return (struct rk_topic_stats){
         .ready = numbers[1],
@@ -47,16 +51,20 @@ static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
         .unrouted = more[2],
         .jobsets_open = sets[0],
         .jobsets_running = sets[1],
+        .plans = controls[0],
+        .pauses = controls[1],
     };
 }
 
 bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
 {
-    uint64_t numbers[LINE + MORE + 1 + SETS] = {0};
+    enum { SETS_END = LINE + MORE + 1 + SETS + 3 };
+    uint64_t numbers[SETS_END + CONTROLS] = {0};
     uint64_t now_ms = rk_answer_number(reply, RK_FIGURES_TIME_US) / 1000;
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, at, numbers, LINE + MORE + 1 + SETS) < LINE) return false;
-    out->stats = stats_of(numbers, numbers + LINE, numbers + LINE + MORE + 1);
+    if (numbers_read(reply, at, numbers, SETS_END + CONTROLS) < LINE) return false;
+    out->stats =
+        stats_of(numbers, numbers + LINE, numbers + LINE + MORE + 1, numbers + SETS_END);
     out->stats.paused = numbers[11] != 0;
     if (numbers[12] != 0 && numbers[12] < now_ms) out->oldest_ms = now_ms - numbers[12];
     return true;
@@ -64,10 +72,11 @@ bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_
 
 uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *out)
 {
-    uint64_t sums[SUMS + MORE + SETS] = {0};
+    uint64_t sums[SUMS + MORE + SETS + CONTROLS] = {0};
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, RK_FIGURES_SUMS, sums, SUMS + MORE + SETS) < SUMS) return 0;
-    *out = stats_of(sums, sums + SUMS, sums + SUMS + MORE);
+    if (numbers_read(reply, RK_FIGURES_SUMS, sums, SUMS + MORE + SETS + CONTROLS) < SUMS)
+        return 0;
+    *out = stats_of(sums, sums + SUMS, sums + SUMS + MORE, sums + SUMS + MORE + SETS);
     return sums[0];
 }
 

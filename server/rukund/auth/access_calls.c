@@ -43,10 +43,10 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
     struct rk_slice name = RK_SLICE_EMPTY;
     enum rk_op op = request->op;
     /* The topics of the messages count, not the topic that the request states. */
-    bool is_by_ids = rk_op_info(op)->names == RK_NAMES_IDS;
+    bool is_by_ids = rk_op_info(op)->names == RK_NAMES_IDS && request->unique_key.size == 0;
     /* Their errors name a cycle or subscribers, but only the topics within the scope. */
     bool has_route = op == RK_OP_QUEUE_SUBSCRIBE || op == RK_OP_QUEUE_CONFIGURE ||
-                     op == RK_OP_QUEUE_PAUSE;
+                     op == RK_OP_QUEUE_PAUSE || op == RK_OP_QUEUE_PLAN;
     bool is_of_job = op == RK_OP_QUEUE_JOB || op == RK_OP_QUEUE_WATCH;
     bool has_sources = op == RK_OP_QUEUE_REDRIVE && request->to.size == 0;
     if ((is_by_ids || has_route || is_of_job || has_sources || op == RK_OP_QUEUE_FIND) &&

@@ -78,6 +78,8 @@ static void print_json(const struct move *move, const uint64_t taken[RK_CONTENT_
         [RK_CONTENT_WATERMARK] = "watermarks",
         [RK_CONTENT_JOBSET] = "jobsets",
         [RK_CONTENT_JOBSET_ROW] = "jobset_jobs",
+        [RK_CONTENT_CONTROL] = "controls",
+        [RK_CONTENT_BUCKET] = "rate_buckets",
     };
     (void)printf("{\"dry_run\":%s", move->is_dry ? "true" : "false");
     for (int i = 0; i < RK_CONTENT_KINDS; i++)

@@ -51,6 +51,8 @@ static const struct row topic_rows[] = {
     {"rukun_topic_dead_messages", TOPIC(dead), false},
     {"rukun_topic_outbox_messages", TOPIC(outbox), false},
     {"rukun_topic_bytes", TOPIC(bytes), false},
+    {"rukun_topic_plans", TOPIC(plans), false},
+    {"rukun_topic_pauses", TOPIC(pauses), false},
     {"rukun_topic_published_total", TOPIC(published), true},
     {"rukun_topic_delivered_total", TOPIC(delivered), true},
     {"rukun_topic_acked_total", TOPIC(acked), true},

@@ -157,6 +157,23 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_CONSUME, "{\"topics\":[\"$t\",\"u\"],\"order\":\"round_robin\"}"},
     {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"publish\":[{\"topic\":\"u\",\"data\":$n,"
                       "\"publish_id\":\"p$n\",\"delay_ms\":$N}]}"},
+    {RK_OP_QUEUE_CONFIGURE, "{\"topic\":\"t2\",\"rate_period_ms\":1$n00,"
+                            "\"tenant_rate_period_ms\":2$n00}"},
+    {RK_OP_QUEUE_PLAN, "{\"topic\":\"$t\",\"tenant\":\"b$n\",\"in_flight_max\":$n,"
+                       "\"rate_max\":$n,\"rate_period_ms\":6$n000}"},
+    {RK_OP_QUEUE_PLAN, "{\"topic\":\"$t\",\"tenant\":\"b$n\"}"},
+    {RK_OP_QUEUE_PAUSE, "{\"topic\":\"$t\",\"tenant\":\"a\",\"for_ms\":$N}"},
+    {RK_OP_QUEUE_PAUSE, "{\"topic\":\"$t\",\"group\":\"g$n\"}"},
+    {RK_OP_QUEUE_RESUME, "{\"topic\":\"$t\",\"group\":\"g$n\"}"},
+    {RK_OP_QUEUE_RESUME, "{\"topic\":\"$t\",\"tenant\":\"a\"}"},
+    {RK_OP_QUEUE_REMOVE, "{\"topic\":\"$t\",\"tenant\":\"a\",\"state\":\"ready\","
+                         "\"limit\":$n,\"after\":\"s0.$N.0.0\"}"},
+    {RK_OP_QUEUE_REMOVE, "{\"topic\":\"$t\",\"group\":\"g$n\",\"dead\":true}"},
+    {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"tenant\":\"a\",\"after\":\"s0.$N.0.0\"}"},
+    {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"group\":\"g$n\"}"},
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"data\":$N,\"delay_ms\":$n,\"unique\":"
+                          "{\"key\":\"u$n\",\"replace\":true,\"delay_max_ms\":1$N}}"},
+    {RK_OP_QUEUE_DELETE, "{\"topic\":\"$t\",\"unique_key\":\"u$n\"}"},
     {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"ttl_ms\":9$N,\"keep_ms\":9$N,"
                         "\"on_complete\":{\"topic\":\"u\",\"data\":1},"
                         "\"on_success\":{\"topic\":\"u\",\"data\":2}}"},

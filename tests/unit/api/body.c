@@ -27,6 +27,8 @@ json_t *body_sample(const struct rk_field_rule *rule)
     switch (info->kind) {
     case RK_KIND_TEXT:
     case RK_KIND_WORD: {
+        if (rule->field == RK_FIELD_AFTER)
+            return json_string(rule->max == RK_NAME_MAX ? "s1.2.0.0" : "tenant:a");
         if (info->words == NULL) return json_sprintf("a %s", info->name);
         size_t last = 0;
         while (info->words[last + 1] != NULL)
@@ -42,7 +44,7 @@ json_t *body_sample(const struct rk_field_rule *rule)
     case RK_KIND_RESOURCES: return json_pack("[o]", object_of(rk_rules_resource));
     case RK_KIND_HEADERS: return json_pack("{s:s,s:s}", "trace", "1", "empty", "");
     case RK_KIND_MESSAGE: return object_of(rk_item_rules(rule));
-    case RK_KIND_UNIQUE: return object_of(rk_rules_unique);
+    case RK_KIND_UNIQUE: return json_pack("{s:s,s:s}", "key", "a key", "scope", "window");
     case RK_KIND_POSITION: return json_string("1f:0=5,3=70000");
     default: return json_integer((json_int_t)(rule->max < 77 ? rule->max : 77));
     }
@@ -105,14 +107,10 @@ static void resolve_conflict(json_t *body, const struct rk_field_rule *rule, boo
 json_t *body_full(const struct rk_op_info *info, bool is_plural)
 {
     json_t *body = json_object();
-    bool has_form = false;
+    uint32_t form = 0;
     for (uint32_t i = 0; i < info->rule_count; i++) {
         const struct rk_field_rule *rule = &info->rules[i];
-        if ((rule->flags & RK_RULE_ONE_OF) != 0) {
-            bool is_second = has_form;
-            has_form = true;
-            if (is_second != is_plural) continue;
-        }
+        if ((rule->flags & RK_RULE_ONE_OF) != 0 && form++ != is_plural) continue;
         bool is_item = rk_field_owner(rule->field) != RK_OWNER_REQUEST;
         if (is_plural && is_item) continue;
         set_in_bounds(body, rule);
@@ -122,6 +120,8 @@ json_t *body_full(const struct rk_op_info *info, bool is_plural)
     reconcile(body, info->op, is_plural);
     for (uint32_t i = 0; i < info->rule_count; i++)
         resolve_conflict(body, &info->rules[i], is_plural);
+    if (info->op == RK_OP_QUEUE_REDRIVE && json_object_get(body, "ids") == NULL)
+        json_object_del(body, "data");
     return body;
 }
 

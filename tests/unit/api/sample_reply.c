@@ -32,8 +32,8 @@ static void fill_lists(struct rk_reply *out)
          .attempt = 2,
          .state = TEXT("dead")},
     };
-    static struct rk_result results[] = {{TEXT("d1"), RK_OK, 7, true},
-                                         {TEXT("d2"), RK_ESTALE, 0, false}};
+    static struct rk_result results[] = {{TEXT("d1"), RK_OK, 7, true, true},
+                                         {TEXT("d2"), RK_ESTALE, 0, false, false}};
     static struct rk_entry_out entries[] = {
         {TEXT("k1"),
          true,

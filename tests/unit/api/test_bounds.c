@@ -104,9 +104,10 @@ static json_t *body_with(const struct spot *spot, json_t *value)
     }
     if (spot->rule->needs[0] != 0) {
         const struct rk_field_info *needed = &rk_field_infos[spot->rule->needs[0] - 1];
-        json_object_set_new(body, needed->name,
-                            needed->kind == RK_KIND_U64 ? json_integer(1)
-                                                        : json_string("s"));
+        json_object_set_new(spot->sub != NULL ? target : body, needed->name,
+                            needed->kind == RK_KIND_U64    ? json_integer(1)
+                            : needed->kind == RK_KIND_BOOL ? json_true()
+                                                           : json_string("s"));
     }
     add_partner(body, spot->rule->field, json_array_size(value));
     json_object_set_new(target, name, value);
@@ -145,8 +146,13 @@ static void check_texts(struct fixture *fixture, const struct spot *spot)
         return;
     }
     if (rule->min > 0) expect_at(fixture, spot, body_text(rule->min - 1), RK_ERANGE);
-    expect_at(fixture, spot, body_text(rule->min), RK_OK);
-    expect_at(fixture, spot, body_text(rule->max), RK_OK);
+    enum rk_op op = spot->info->op;
+    bool is_parsed = rule->field == RK_FIELD_AFTER &&
+                     (op == RK_OP_QUEUE_REDRIVE || op == RK_OP_QUEUE_REMOVE ||
+                      op == RK_OP_QUEUE_GROUPS || op == RK_OP_QUEUE_CONTROLS);
+    if (is_parsed) expect_at(fixture, spot, body_sample(rule), RK_OK);
+    expect_at(fixture, spot, body_text(rule->min), is_parsed ? RK_EINVAL : RK_OK);
+    expect_at(fixture, spot, body_text(rule->max), is_parsed ? RK_EINVAL : RK_OK);
     expect_at(fixture, spot, body_text(rule->max + 1), RK_ERANGE);
     expect_at(fixture, spot, json_stringn("a\0b", 3), RK_EINVAL);
 }

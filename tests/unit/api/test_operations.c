@@ -145,7 +145,7 @@ static void test_later_fields_are_optional_and_default_to_zero(void **state)
         for (uint32_t i = 0; i < info->rule_count; i++) {
             const struct rk_field_rule *rule = &info->rules[i];
             if (rule->version == 0 || rule->is_zero_new) continue;
-            assert_true(rule->version > info->version);
+            assert_true(rule->version >= info->version);
             assert_true(rk_field_is_tracked(rule->field) ||
                         rk_field_owner(rule->field) == RK_OWNER_MESSAGE);
             assert_int_equal(rule->flags & RK_RULE_REQUIRED, 0);

@@ -24,12 +24,15 @@ typedef struct rukun_topic_opts {
     uint64_t bytes_max;
     uint64_t keep_ms; /* of the job history */
     uint64_t in_flight_max;
-    uint64_t rate_max; /* deliveries per second */
+    uint64_t rate_max; /* deliveries per rate_period_ms */
     uint64_t tenant_in_flight_max;
     uint64_t tenant_rate_max;
     const char *dead_topic;    /* NULL: unchanged; "": the topic's own dead-letter queue */
     const rukun_member *later; /* set by rukun_topic_opts_init */
     uint64_t retry_jitter_ms;  /* 0: unchanged; RUKUN_JITTER_OFF: none */
+    /* Of the two rates: 1000 (the default) to 86400000. 0: unchanged. */
+    uint64_t rate_period_ms;
+    uint64_t tenant_rate_period_ms;
 } rukun_topic_opts;
 
 #define RUKUN_JITTER_OFF (UINT64_MAX - 1)
@@ -38,6 +41,8 @@ static inline void rukun_topic_opts_init(rukun_topic_opts *opts)
 {
     static const rukun_member later[] = {
         {"retry_jitter_ms", offsetof(rukun_topic_opts, retry_jitter_ms)},
+        {"rate_period_ms", offsetof(rukun_topic_opts, rate_period_ms)},
+        {"tenant_rate_period_ms", offsetof(rukun_topic_opts, tenant_rate_period_ms)},
         {NULL, 0},
     };
     if (opts == NULL) return;

@@ -16,6 +16,8 @@ enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
     /* An older library accepts a later member only if it is 0. */
     if (own.retry_jitter_ms == 0) own.retry_jitter_ms = RUKUN_UNCHANGED;
     if (own.retry_jitter_ms == RUKUN_JITTER_OFF) own.retry_jitter_ms = 0;
+    if (own.rate_period_ms == 0) own.rate_period_ms = RUKUN_UNCHANGED;
+    if (own.tenant_rate_period_ms == 0) own.tenant_rate_period_ms = RUKUN_UNCHANGED;
 #define GIVE(FIELD, name, ...)                                                             \
     if (own.name != RUKUN_UNCHANGED) {                                                     \
         request.name = own.name;                                                           \

@@ -1342,10 +1342,21 @@ export interface Unique {
   key: string;
   /**
    * How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
-   * acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. Default:
-   * `queued`.
+   * acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`,
+   * it is always `acked`. Default: `queued`.
    */
   scope?: "queued" | "acked" | "window" | undefined;
+  /**
+   * Debounce. A waiting job with this key keeps its ID and its place, takes the new data and
+   * options, and starts its attempts again. If the job is in flight, a new job takes the key and
+   * waits for it. Not allowed with `group` or in a job set.
+   */
+  replace?: boolean | undefined;
+  /**
+   * With `replace`: the job is due at most this many milliseconds after its first publish that was
+   * not delivered. It must be at least the message's delay. Requires `replace`.
+   */
+  delay_max_ms?: number | undefined;
 }
 
 /** The response of `jobset.open`. */
@@ -2233,19 +2244,24 @@ export interface QueueConfigureRequest {
    */
   in_flight_max?: number | undefined;
   /**
-   * Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new
-   * topic.
+   * Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Default: 0 for
+   * a new topic.
    */
   rate_max?: number | undefined;
+  /** Period of `rate_max`. In milliseconds. Default: 1000 for a new topic. */
+  rate_period_ms?: number | undefined;
   /**
-   * Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
-   * topic.
+   * Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no
+   * limit. Default: 0 for a new topic.
    */
   tenant_in_flight_max?: number | undefined;
   /**
-   * Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
+   * Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means
+   * no limit. Default: 0 for a new topic.
    */
   tenant_rate_max?: number | undefined;
+  /** Period of `tenant_rate_max`. In milliseconds. Default: 1000 for a new topic. */
+  tenant_rate_period_ms?: number | undefined;
   /**
    * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
    * its own delay. In milliseconds. Default: 0 for a new topic.
@@ -2304,12 +2320,12 @@ export interface QueueConsumeRequest {
   visibility_ms?: number | undefined;
   /**
    * With `max`, deliver several messages of an ordering group together, in order. It has no effect
-   * on a topic with delivery limits.
+   * on a topic with delivery limits, or on a tenant with a plan.
    */
   group_batch?: boolean | undefined;
   /** Add `published_at`, `first_delivered_at` and `deliveries` to each delivery. */
   details?: boolean | undefined;
-  /** Add `failures` to each delivery. */
+  /** Add `failures` and `published_at` to each delivery. */
   report_failures?: boolean | undefined;
 }
 
@@ -2333,7 +2349,7 @@ export interface QueueConsumeResponse {
   tenant?: string;
   /** Topic of the message. Present if the request had `topics`. */
   topic?: string;
-  /** With `details`: Unix time of the publish in milliseconds. */
+  /** With `details` or `report_failures`: Unix time of the publish in milliseconds. */
   published_at?: number;
   /** With `details`: Unix time in milliseconds of the first delivery that asked for details. */
   first_delivered_at?: number;
@@ -2355,6 +2371,10 @@ export interface QueueConsumeResponse {
   failures?: number;
   /** Name of the job set that the message was added to, if any. */
   jobset?: string;
+  /**
+   * True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent.
+   */
+  is_final?: boolean;
   /** The deliveries. With `max`, this is the only field of the response. */
   messages?: Delivery[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -2381,7 +2401,7 @@ export interface Delivery {
   tenant?: string;
   /** Topic of the message. Present if the request had `topics`. */
   topic?: string;
-  /** With `details`: Unix time of the publish in milliseconds. */
+  /** With `details` or `report_failures`: Unix time of the publish in milliseconds. */
   published_at?: number;
   /** With `details`: Unix time in milliseconds of the first delivery that asked for details. */
   first_delivered_at?: number;
@@ -2403,6 +2423,10 @@ export interface Delivery {
   failures?: number;
   /** Name of the job set that the message was added to, if any. */
   jobset?: string;
+  /**
+   * True if a nack or a timeout of this delivery makes the message a dead letter. Otherwise absent.
+   */
+  is_final?: boolean;
 }
 
 /**
@@ -2442,6 +2466,55 @@ export interface Consumer {
 }
 
 /**
+ * The request of `queue.controls`.
+ *
+ * Lists the paused groups of a topic, and then its tenants with a plan or a pause, each sorted by
+ * name. Fails with `not_found` if the topic does not exist.
+ *
+ * Permission: `queue.controls`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface QueueControlsRequest {
+  /** Name of the topic. */
+  topic: string;
+  /** Return only the entry of this tenant. Not allowed with `after`. */
+  tenant?: string | undefined;
+  /** Return only the entry of this ordering group. Not allowed with `tenant`. */
+  group?: string | undefined;
+  /** Maximum number of entries to return. Default: 100. */
+  limit?: number | undefined;
+  /** Cursor: the `after` value of the previous response. Not allowed with `group`. */
+  after?: string | undefined;
+}
+
+/** The response of `queue.controls`. */
+export interface QueueControlsResponse {
+  /** The entries. */
+  controls: QueueControlsControl[];
+  /** Cursor for the next page: pass it as `after`. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/** An item of `controls` in QueueControlsResponse. */
+export interface QueueControlsControl {
+  /** Name of the tenant. Absent for a group. */
+  tenant?: string;
+  /** Name of the ordering group. Absent for a tenant. */
+  group?: string;
+  /** The plan's limit on messages in flight, if it has one. */
+  in_flight_max?: number;
+  /** The plan's deliveries per period, if it has a rate. */
+  rate_max?: number;
+  /** Period of `rate_max` in milliseconds. Present with it. */
+  rate_period_ms?: number;
+  /** Whether it is paused. */
+  paused: boolean;
+  /** When the pause ends, in Unix milliseconds. Absent if it has no end. */
+  resume_at?: number;
+}
+
+/**
  * The request of `queue.delete`.
  *
  * Deletes messages in any state, including in-flight and dead-lettered ones. Fails with `gone` if
@@ -2456,11 +2529,16 @@ export interface QueueDeleteRequest {
   id?: string | undefined;
   /** Message or delivery IDs. Each one succeeds or fails separately. */
   ids?: readonly string[] | undefined;
+  /**
+   * Instead of `id`: the unique key that the job holds in `topic`. A debounced job that it waits
+   * for is deleted too. Requires `topic`. Not allowed with `id`.
+   */
+  unique_key?: string | undefined;
   /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
    * Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
-   * protects a job that was redriven meanwhile.
+   * protects a job that was redriven meanwhile. Not allowed with `unique_key`.
    */
   dead?: boolean | undefined;
 }
@@ -2517,9 +2595,9 @@ export interface QueueDiscardLostResponse {
 /**
  * The request of `queue.drop`.
  *
- * Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the
- * messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is
- * deleted too. The request also succeeds if the topic does not exist.
+ * Deletes a topic with its messages, dead-letter queue, job history, settings, plans and pauses,
+ * and discards the messages that wait for it in outboxes. If the topic is an SQS queue or an SNS
+ * topic, that is deleted too. The request also succeeds if the topic does not exist.
  *
  * Permission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
@@ -2710,6 +2788,54 @@ export interface QueueFinishedJob {
 }
 
 /**
+ * The request of `queue.groups`.
+ *
+ * Lists the ordering groups whose first message is in flight, paused or delayed, by the age of that
+ * message. A request examines a bounded part of the topic, so continue until `after` is absent,
+ * even if it found nothing. Messages that arrive after the first request are left out. Fails with
+ * `not_found` if the topic does not exist.
+ *
+ * Permission: `queue.groups`. Built-in roles: `admin`, `app`, `observer`.
+ */
+export interface QueueGroupsRequest {
+  /** Name of the topic. */
+  topic: string;
+  /** Maximum number of groups to return. Default: 100. */
+  limit?: number | undefined;
+  /** Cursor: the `after` value of the previous response. */
+  after?: string | undefined;
+}
+
+/** The response of `queue.groups`. */
+export interface QueueGroupsResponse {
+  /** The groups. */
+  groups: QueueGroupsGroup[];
+  /** Cursor for the next page: pass it as `after`. Absent on the last page. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/** An item of `groups` in QueueGroupsResponse. */
+export interface QueueGroupsGroup {
+  /** Name of the group. */
+  group: string;
+  /** Message ID of its first message. */
+  id: string;
+  /**
+   * `in_flight`, `paused` (the group, or the tenant of that message) or `delayed`. The first that
+   * applies is shown.
+   */
+  state: string;
+  /** Reason for the last failure of that message, if one was given. */
+  reason?: string;
+  /** Tenant of that message, if it has one. */
+  tenant?: string;
+  /** Number of messages in the group, counted up to 1,000. */
+  messages: number;
+}
+
+/**
  * The request of `queue.history`.
  *
  * Returns the data behind the web UI's charts. Every 5 s, each node samples the totals and the
@@ -2784,7 +2910,7 @@ export interface QueueInfoResponse {
   dead: number;
   /** Size of the messages in bytes, including per-message overhead. */
   bytes: number;
-  /** Whether delivery is paused. */
+  /** Whether delivery from the whole topic is paused. */
   paused: boolean;
   /**
    * Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
@@ -2828,12 +2954,24 @@ export interface QueueInfoResponse {
   keep_ms?: number;
   /** Maximum number of messages in flight, across all consumers. 0 means no limit. Absent if 0. */
   in_flight_max?: number;
-  /** Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0. */
+  /**
+   * Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Absent if 0.
+   */
   rate_max?: number;
-  /** Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0. */
+  /** Period of `rate_max`. In milliseconds. Absent if 1000. */
+  rate_period_ms?: number;
+  /**
+   * Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no
+   * limit. Absent if 0.
+   */
   tenant_in_flight_max?: number;
-  /** Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0. */
+  /**
+   * Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means
+   * no limit. Absent if 0.
+   */
   tenant_rate_max?: number;
+  /** Period of `tenant_rate_max`. In milliseconds. Absent if 1000. */
+  tenant_rate_period_ms?: number;
   /**
    * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
    * its own delay. In milliseconds. Absent if 0.
@@ -2849,6 +2987,12 @@ export interface QueueInfoResponse {
   subscriptions?: number;
   /** Number of named tenants that have messages. Absent if 0. */
   tenants?: number;
+  /** Number of tenants with a plan. Absent if 0. */
+  plans?: number;
+  /** Number of paused tenants and groups. Absent if 0. */
+  pauses?: number;
+  /** When that pause ends, in Unix milliseconds. Absent if it has no end. */
+  resume_at?: number;
   /** `standard` or `fifo` if the topic is an SQS queue. Otherwise absent. */
   sqs?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -2863,10 +3007,17 @@ export interface QueueInfoResponse {
  * job ends. Fails with `not_found` if there is no message and no record.
  *
  * Permission: `queue.job`. Built-in roles: `admin`, `app`, `observer`.
+ *
+ * Pass exactly one of `id` and `unique_key`.
  */
 export interface QueueJobRequest {
   /** Message ID or delivery ID. */
-  id: string;
+  id?: string | undefined;
+  /**
+   * Instead of `id`: the unique key that the job holds in `topic`. Requires `topic`. Not allowed
+   * with `id`.
+   */
+  unique_key?: string | undefined;
   /** Fail with `not_found` unless the message belongs to this topic. */
   topic?: string | undefined;
   /**
@@ -2874,10 +3025,17 @@ export interface QueueJobRequest {
    * milliseconds. Without `keep_ms`, a job that ends is `not_found`.
    */
   wait_ms?: number | undefined;
+  /**
+   * With `wait_ms`: also respond as soon as the job's `revision` differs from this. Requires
+   * `wait_ms`.
+   */
+  after_revision?: string | undefined;
 }
 
 /** The response of `queue.job`. */
 export interface QueueJobResponse {
+  /** Message ID. Present if the request had `unique_key`. */
+  id?: string;
   /** Topic of the message. */
   topic: string;
   /** `ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`. */
@@ -2902,6 +3060,8 @@ export interface QueueJobResponse {
   progress?: unknown;
   /** The `value` from `queue.ack`, if any. */
   result?: unknown;
+  /** An opaque string that changes with `state`, `attempts` and `progress`. */
+  revision?: string;
   /** The last 8 failed deliveries. Absent if none are recorded. */
   tries?: QueueJobTry[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -3042,14 +3202,21 @@ export interface Outbox {
 /**
  * The request of `queue.pause`.
  *
- * Stops delivery from a topic, and creates the topic if necessary. Publishing and acknowledging
- * still work.
+ * Stops delivery, and creates the topic if necessary. Publishing and acknowledging still work, and
+ * running jobs finish. Paused messages keep their order and use no attempt. They still expire, and
+ * count toward the topic's limits. A pause never shortens an earlier one.
  *
  * Permission: `queue.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
 export interface QueuePauseRequest {
   /** Name of the topic. */
   topic: string;
+  /** Pause only this tenant. Its first message in an ordering group blocks that group. */
+  tenant?: string | undefined;
+  /** Pause only this ordering group. Not allowed with `tenant`. */
+  group?: string | undefined;
+  /** The pause ends after this many milliseconds. Default: until `queue.resume`. */
+  for_ms?: number | undefined;
 }
 
 /** The response of `queue.pause`. */
@@ -3072,8 +3239,16 @@ export interface QueuePauseResponse {
 export interface QueuePeekRequest {
   /** Name of the topic. */
   topic: string;
-  /** Return only the message with this message ID or delivery ID. */
+  /** Return only the message with this message ID or delivery ID. Not allowed with `group`. */
   id?: string | undefined;
+  /**
+   * Return only the messages of this tenant. A request examines a bounded part of the topic, so
+   * continue until `after` is absent, even if it found nothing. Messages that arrive after the
+   * first request are left out. Not allowed with `id`.
+   */
+  tenant?: string | undefined;
+  /** Return only the messages of this ordering group. Not allowed with `tenant`. */
+  group?: string | undefined;
   /** Browse the topic's dead-letter queue instead. */
   dead?: boolean | undefined;
   /** Maximum number of messages to return. Default: 100. */
@@ -3084,8 +3259,9 @@ export interface QueuePeekRequest {
   state?: "ready" | "delayed" | "in_flight" | undefined;
   /**
    * Return only messages whose payload or failure reason contains this text, ignoring the case of
-   * ASCII letters, or whose message ID or `rukun-source-id` header equals it. One request examines
-   * up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent.
+   * ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One
+   * request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until
+   * `after` is absent.
    */
   search?: string | undefined;
   /** Add `failures` and `alone` to each message. */
@@ -3149,10 +3325,40 @@ export interface QueuePeekMessage {
 }
 
 /**
+ * The request of `queue.plan`.
+ *
+ * Replaces the whole plan of a tenant, and creates the topic if necessary. Without any limit, it
+ * removes the plan. The limits of the whole topic still apply. A change does not return the
+ * deliveries that the tenant has used.
+ *
+ * Permission: `queue.plan`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+ */
+export interface QueuePlanRequest {
+  /** Name of the topic. */
+  topic: string;
+  /** Name of the tenant. It need not have messages. */
+  tenant: string;
+  /** Maximum number of its messages in flight. Default: the topic's `tenant_in_flight_max`. */
+  in_flight_max?: number | undefined;
+  /** Maximum deliveries per `rate_period_ms`. Default: the topic's `tenant_rate_max`. */
+  rate_max?: number | undefined;
+  /** Period of `rate_max` in milliseconds. Requires `rate_max`. Default: 1000. */
+  rate_period_ms?: number | undefined;
+}
+
+/** The response of `queue.plan`. */
+export interface QueuePlanResponse {
+  /** Always true. */
+  ok: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
  * The request of `queue.progress`.
  *
- * Records a progress value for `queue.job` to return. The value is stored only if the topic has
- * `keep_ms` set. This does not extend the visibility timeout.
+ * Records a progress value for `queue.job` to return. Unless the topic has `keep_ms` set, the value
+ * is kept only until the job ends. This does not extend the visibility timeout.
  *
  * Permission: `queue.progress`. Built-in roles: `admin`, `app`.
  *
@@ -3348,7 +3554,9 @@ export interface QueuePublishResponse {
    * `unique`. Otherwise absent.
    */
   duplicate?: boolean;
-  /** With `report_duplicates` and `messages`: one result per message. */
+  /** With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent. */
+  replaced?: boolean;
+  /** With `messages`, and `report_duplicates` or `unique.replace`: one result per message. */
   results?: QueuePublishResult[];
   /** With `jobset_keys`: the set's `added` afterwards. */
   added?: number;
@@ -3362,6 +3570,8 @@ export interface QueuePublishResult {
   id: string;
   /** Whether the message was a duplicate. */
   duplicate: boolean;
+  /** True if a waiting job took the data. Otherwise absent. */
+  replaced?: boolean;
 }
 
 /**
@@ -3412,7 +3622,7 @@ export interface QueueRedriveRequest {
   limit?: number | undefined;
   /**
    * Move only these messages. An ID of a delayed message in the topic itself makes that message
-   * ready immediately, unless `to` is another topic.
+   * ready immediately, unless `to` is another topic. Not allowed with `group`.
    */
   ids?: readonly string[] | undefined;
   /**
@@ -3422,6 +3632,22 @@ export interface QueueRedriveRequest {
    * node's --max-value-bytes (1 MiB by default) if that is less.
    */
   data?: unknown;
+  /**
+   * Move only the dead letters of this tenant. A request examines a bounded part of the topic, so
+   * continue until `after` is absent, even if it found nothing. Messages that arrive after the
+   * first request are left out. If the destination is full and nothing was moved, the request fails
+   * with `busy`. Not allowed with `ids`.
+   */
+  tenant?: string | undefined;
+  /**
+   * Move only the dead letters of this ordering group, in the same way. Not allowed with `tenant`.
+   */
+  group?: string | undefined;
+  /**
+   * With `tenant` or `group`: the `after` value of the previous response. Requires `tenant` or
+   * `group`.
+   */
+  after?: string | undefined;
 }
 
 /** The response of `queue.redrive`. */
@@ -3435,6 +3661,49 @@ export interface QueueRedriveResponse {
    * `deadline_ms`. Send a new request to move the rest.
    */
   more?: boolean;
+  /** With `tenant` or `group`: pass it as `after` to continue. Absent at the end. */
+  after?: string;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `queue.remove`.
+ *
+ * Deletes messages as `queue.delete` does, oldest first. A request examines a bounded part of the
+ * topic, so continue until `after` is absent, even if it found nothing. Messages that arrive after
+ * the first request are left out. Messages that wait in outboxes stay. The request also succeeds if
+ * the topic does not exist.
+ *
+ * Permission: `queue.remove`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+ *
+ * Pass exactly one of `tenant` and `group`.
+ */
+export interface QueueRemoveRequest {
+  /** Name of the topic. */
+  topic: string;
+  /** Delete the messages of this tenant. */
+  tenant?: string | undefined;
+  /** Delete the messages of this ordering group. Not allowed with `tenant`. */
+  group?: string | undefined;
+  /** Delete only messages in this state. */
+  state?: "ready" | "delayed" | "in_flight" | undefined;
+  /** Delete from the topic's dead-letter queue instead. */
+  dead?: boolean | undefined;
+  /** Maximum number of messages that this request deletes. Default: 1000. */
+  limit?: number | undefined;
+  /** The `after` value of the previous response. */
+  after?: string | undefined;
+}
+
+/** The response of `queue.remove`. */
+export interface QueueRemoveResponse {
+  /** Always true. */
+  ok: boolean;
+  /** Number of messages that this request deleted. */
+  count: number;
+  /** Pass it as `after` to continue. Absent at the end. */
+  after?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -3442,13 +3711,18 @@ export interface QueueRedriveResponse {
 /**
  * The request of `queue.resume`.
  *
- * Resumes delivery from a paused topic. Fails with `not_found` if the topic does not exist.
+ * Ends the one pause that the request names. Without `tenant` or `group`, that is the pause of the
+ * whole topic. Fails with `not_found` if the topic does not exist.
  *
  * Permission: `queue.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
 export interface QueueResumeRequest {
   /** Name of the topic. */
   topic: string;
+  /** End the pause of this tenant. */
+  tenant?: string | undefined;
+  /** End the pause of this ordering group. Not allowed with `tenant`. */
+  group?: string | undefined;
 }
 
 /** The response of `queue.resume`. */
@@ -3542,6 +3816,10 @@ export interface QueueStatsResponse {
   jobsets_open?: number;
   /** Number of sealed job sets with pending jobs. Absent if 0. */
   jobsets_running?: number;
+  /** Number of tenants with a plan. Absent if 0. */
+  plans?: number;
+  /** Number of paused tenants and groups. Absent if 0. */
+  pauses?: number;
   /** Where a write is stored when it is acknowledged, for example `fsync on a majority`. */
   durability?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -3698,6 +3976,8 @@ export interface QueueTenantsRequest {
   topic: string;
   /** Maximum number of tenants to return. Default: 100. */
   limit?: number | undefined;
+  /** Return only this tenant. */
+  tenant?: string | undefined;
 }
 
 /** The response of `queue.tenants`. */
@@ -4648,19 +4928,24 @@ export interface TopicSettings {
    */
   inFlightMax?: number | undefined;
   /**
-   * Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new
-   * topic.
+   * Maximum deliveries per `rate_period_ms`, across all consumers. 0 means no limit. Default: 0 for
+   * a new topic.
    */
   rateMax?: number | undefined;
+  /** Period of `rate_max`. In milliseconds. Default: 1000 for a new topic. */
+  ratePeriodMs?: number | undefined;
   /**
-   * Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
-   * topic.
+   * Maximum number of messages in flight for each tenant whose plan has no such limit. 0 means no
+   * limit. Default: 0 for a new topic.
    */
   tenantInFlightMax?: number | undefined;
   /**
-   * Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
+   * Maximum deliveries per `tenant_rate_period_ms` for each tenant whose plan has no rate. 0 means
+   * no limit. Default: 0 for a new topic.
    */
   tenantRateMax?: number | undefined;
+  /** Period of `tenant_rate_max`. In milliseconds. Default: 1000 for a new topic. */
+  tenantRatePeriodMs?: number | undefined;
   /**
    * Maximum random time that is added to the redelivery delay after a nack, unless the nack sets
    * its own delay. In milliseconds. Default: 0 for a new topic.
@@ -4686,8 +4971,10 @@ export const topicSettingFields = {
   keepMs: "keep_ms",
   inFlightMax: "in_flight_max",
   rateMax: "rate_max",
+  ratePeriodMs: "rate_period_ms",
   tenantInFlightMax: "tenant_in_flight_max",
   tenantRateMax: "tenant_rate_max",
+  tenantRatePeriodMs: "tenant_rate_period_ms",
   retryJitterMs: "retry_jitter_ms",
   deadTopic: "dead_topic",
 } as const;
@@ -4737,12 +5024,14 @@ export interface Operations {
   "queue.configure": { request: QueueConfigureRequest; response: QueueConfigureResponse };
   "queue.consume": { request: QueueConsumeRequest; response: QueueConsumeResponse };
   "queue.consumers": { request: QueueConsumersRequest; response: QueueConsumersResponse };
+  "queue.controls": { request: QueueControlsRequest; response: QueueControlsResponse };
   "queue.delete": { request: QueueDeleteRequest; response: QueueDeleteResponse };
   "queue.discard_lost": { request: QueueDiscardLostRequest; response: QueueDiscardLostResponse };
   "queue.drop": { request: QueueDropRequest; response: QueueDropResponse };
   "queue.extend": { request: QueueExtendRequest; response: QueueExtendResponse };
   "queue.find": { request: QueueFindRequest; response: QueueFindResponse };
   "queue.finished": { request: QueueFinishedRequest; response: QueueFinishedResponse };
+  "queue.groups": { request: QueueGroupsRequest; response: QueueGroupsResponse };
   "queue.history": { request: QueueHistoryRequest; response: QueueHistoryResponse };
   "queue.info": { request: QueueInfoRequest; response: QueueInfoResponse };
   "queue.job": { request: QueueJobRequest; response: QueueJobResponse };
@@ -4751,10 +5040,12 @@ export interface Operations {
   "queue.outbox": { request: QueueOutboxRequest; response: QueueOutboxResponse };
   "queue.pause": { request: QueuePauseRequest; response: QueuePauseResponse };
   "queue.peek": { request: QueuePeekRequest; response: QueuePeekResponse };
+  "queue.plan": { request: QueuePlanRequest; response: QueuePlanResponse };
   "queue.progress": { request: QueueProgressRequest; response: QueueProgressResponse };
   "queue.publish": { request: QueuePublishRequest; response: QueuePublishResponse };
   "queue.purge": { request: QueuePurgeRequest; response: QueuePurgeResponse };
   "queue.redrive": { request: QueueRedriveRequest; response: QueueRedriveResponse };
+  "queue.remove": { request: QueueRemoveRequest; response: QueueRemoveResponse };
   "queue.resume": { request: QueueResumeRequest; response: QueueResumeResponse };
   "queue.return": { request: QueueReturnRequest; response: QueueReturnResponse };
   "queue.stats": { request: QueueStatsRequest; response: QueueStatsResponse };
@@ -4946,6 +5237,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   "queue.consumers": {
     effect: "leader", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
+  "queue.controls": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
+  },
   "queue.delete": {
     effect: "write", isWrite: true, route: "id", routeFields: ["id", "ids"], waits: false,
   },
@@ -4962,6 +5256,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
     effect: "read", isWrite: false, route: "none", routeFields: [], waits: false,
   },
   "queue.finished": {
+    effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "queue.groups": {
     effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.history": {
@@ -4988,6 +5285,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   "queue.peek": {
     effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
+  "queue.plan": {
+    effect: "grows", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
+  },
   "queue.progress": {
     effect: "write", isWrite: true, route: "id", routeFields: ["id", "ids"], waits: false,
   },
@@ -4998,6 +5298,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
     effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.redrive": {
+    effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
+  },
+  "queue.remove": {
     effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.resume": {

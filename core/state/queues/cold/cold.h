@@ -244,6 +244,22 @@ static inline uint8_t rk_ref_priority(struct rk_ref ref)
     return rk_slot_lane(ref)->priority;
 }
 
+/* The digest of its ordering group, or NULL. */
+static inline const struct rk_digest *rk_ref_group(struct rk_ref ref)
+{
+    if (ref.hot != NULL) return ref.hot->group != NULL ? &ref.hot->group->digest : NULL;
+    return (ref.run->flags[ref.slot] & RK_SLOT_GROUP) != 0
+               ? &ref.run->groups[ref.slot].digest
+               : NULL;
+}
+
+/* Whether it arrived as a dead letter of another topic. */
+static inline bool rk_ref_has_source(struct rk_ref ref)
+{
+    return ref.hot != NULL ? ref.hot->source_size != 0
+                           : (ref.run->flags[ref.slot] & RK_SLOT_DEAD_LETTER) != 0;
+}
+
 static inline bool rk_ref_is_expired(struct rk_ref ref, uint64_t now)
 {
     uint64_t at =
@@ -278,6 +294,10 @@ struct rk_tree_key rk_cold_unique_key(const struct rk_tree_node *node);
 
 /* --- cold_slots.c: changes to cold messages; their topic is touched */
 
+/* Of a message that is not purged. NULL: its topic has no flow. */
+struct rk_tenant *rk_ref_tenant(const struct rk_machine *machine, struct rk_ref ref);
+bool rk_ref_has_tenant(const struct rk_machine *machine, struct rk_ref ref,
+                       struct rk_slice name);
 /* Counts and schedules the messages of a new or restored run. RK_EPROTO: a tenant is
  * missing. */
 RK_MUST_CHECK enum rk_status rk_run_activate(struct rk_machine *machine,

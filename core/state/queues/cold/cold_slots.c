@@ -20,6 +20,20 @@ static struct rk_tenant *tenant_of(const struct rk_machine *machine,
     return tenant;
 }
 
+struct rk_tenant *rk_ref_tenant(const struct rk_machine *machine, struct rk_ref ref)
+{
+    return ref.hot != NULL ? rk_tenant_find(ref.hot->topic, rk_message_tenant(ref.hot))
+                           : tenant_of(machine, rk_slot_lane(ref));
+}
+
+bool rk_ref_has_tenant(const struct rk_machine *machine, struct rk_ref ref,
+                       struct rk_slice name)
+{
+    if (ref.hot != NULL) return rk_slice_is_equal(rk_message_tenant(ref.hot), name);
+    const struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
+    return tenant != NULL ? rk_slice_is_equal(tenant->node.key, name) : name.size == 0;
+}
+
 static struct rk_ready *ready_of(struct rk_ref ref, struct rk_tenant *tenant)
 {
     return tenant != NULL ? tenant->ready : &ref.run->topic->ready;
@@ -43,7 +57,8 @@ static void offer(struct rk_ref ref, struct rk_tenant *tenant)
     if ((flags & (RK_SLOT_DELAYED | RK_SLOT_POPPABLE)) != 0) return;
     if ((flags & RK_SLOT_GROUP) != 0) {
         struct rk_digest digest = ref.run->groups[ref.slot].digest;
-        if (rk_ref_order(rk_group_next(ref.run->topic, digest, 0)) < rk_ref_order(ref))
+        if (rk_ref_order(rk_group_next(ref.run->topic, digest, 0)) < rk_ref_order(ref) ||
+            rk_group_is_paused(ref.run->topic, digest))
             return;
     }
     rk_ready_insert_cold(ready_of(ref, tenant), rk_slot_lane(ref), ref.slot);
@@ -225,6 +240,7 @@ static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct
     if (rk_slot_lane(ref)->requeue_order == RK_ORDER_SNOOZED)
         rk_slot_lane(ref)->requeue_order = ++ref.run->topic->order;
     count(ref, tenant, 1);
+    rk_job_announce(apply, ref.run->topic, rk_ref_number(ref));
     rk_slot_unblock(machine, apply, ref);
 }
 

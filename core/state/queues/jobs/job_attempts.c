@@ -2,7 +2,7 @@
  *
  * If a topic has keep_ms, the first delivery of a message creates its job record. The
  * record then follows each attempt: its consumer, its progress and the reason for its
- * failure. */
+ * failure. Without keep_ms, the first progress creates a record that holds nothing else. */
 #include "state/queues/jobs/job_record.h"
 
 /* The touched job of a message, which is new if need be. NULL: its topic keeps none. */
@@ -10,12 +10,20 @@ static enum rk_status job_open(struct rk_job **out, struct rk_machine *machine,
                                const struct rk_topic *topic, uint64_t number)
 {
     struct rk_job *job = *out = rk_job_find(machine, number);
-    if (job != NULL && !rk_job_is_dropped(job))
-        return rk_object_touch(machine, &job->object);
+    bool keeps = topic->settings.keep_ms != 0 && !topic->is_dead;
+    if (job != NULL && !rk_job_is_dropped(job)) {
+        enum rk_status status = rk_object_touch(machine, &job->object);
+        if (status != RK_OK || !rk_job_is_transient(job)) return status;
+        if (keeps)
+            job->keep_ms = topic->settings.keep_ms;
+        else
+            *out = NULL;
+        return RK_OK;
+    }
     *out = NULL;
     /* The message of a dropped job was redriven elsewhere. */
     enum rk_status status = job != NULL ? rk_job_remove(machine, job) : RK_OK;
-    if (status != RK_OK || topic->settings.keep_ms == 0 || topic->is_dead) return status;
+    if (status != RK_OK || !keeps) return status;
     status = rk_job_create(machine, number, 0, out);
     if (status != RK_OK) return status;
     (*out)->keep_ms = topic->settings.keep_ms;
@@ -85,7 +93,7 @@ enum rk_status rk_job_failed(struct rk_machine *machine, struct rk_apply *apply,
                              const struct rk_message *message, enum rk_try_end end)
 {
     struct rk_job *job = rk_job_find(machine, message->object.id);
-    if (job == NULL) return RK_OK;
+    if (job == NULL || rk_job_is_transient(job)) return RK_OK;
     struct rk_slice reason = end == RK_TRY_FAILED ? apply->request->reason : RK_SLICE_EMPTY;
     enum rk_status status = rk_object_touch(machine, &job->object);
     if (status == RK_OK) status = try_add(machine, apply, job, end, reason);
@@ -107,8 +115,13 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
                                      struct rk_message *message)
 {
     struct rk_job *job = rk_job_find(machine, message->object.id);
-    if (job == NULL) return RK_OK; /* its topic keeps nothing */
-    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (job == NULL && machine->version < RK_CONTROLS_VERSION) return RK_OK;
+    bool is_new = job == NULL;
+    enum rk_status status = is_new ? rk_job_create(machine, message->object.id, 0, &job)
+                                   : rk_object_touch(machine, &job->object);
+    if (status == RK_OK && is_new)
+        status = rk_job_text_set(machine, job, RK_JOB_TOPIC, rk_topic_name(message->topic));
+    rk_job_announce(apply, message->topic, message->object.id);
     return status == RK_OK ? rk_job_value_set(machine, apply, job, RK_JOB_PROGRESS)
                            : status;
 }

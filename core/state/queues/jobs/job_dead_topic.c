@@ -28,6 +28,11 @@ enum rk_status rk_job_buried(struct rk_machine *machine, const struct rk_message
     const struct rk_slice topic = rk_topic_name(message->topic);
     struct rk_job *job = rk_job_find(machine, message->object.id);
     bool is_complete = machine->version >= RK_LIFECYCLE_VERSION;
+    if (job != NULL && rk_job_is_transient(job)) {
+        enum rk_status status = rk_job_remove(machine, job);
+        if (status != RK_OK) return status;
+        job = NULL;
+    }
     *has_job = job != NULL || !message->is_settled || is_complete;
     if (!*has_job) return RK_OK;
     bool is_new = job == NULL;

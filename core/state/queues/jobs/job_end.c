@@ -81,6 +81,7 @@ enum rk_status rk_job_evictable_join(struct rk_machine *machine, struct rk_apply
 static enum rk_status record_close(struct rk_machine *machine, struct rk_apply *apply,
                                    struct rk_job *job, enum rk_job_state state)
 {
+    if (rk_job_is_transient(job)) return rk_job_remove(machine, job);
     /* In <topic>/dead, the message has the state, and the record lasts as long as it does.
      */
     if (state == RK_JOB_DEAD && !rk_job_has_route(job)) return RK_OK;

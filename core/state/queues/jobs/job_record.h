@@ -20,6 +20,12 @@ static inline bool rk_job_is_nacked(const struct rk_job *job)
     return route.size != 0 && route.data[route.size - 1] == 0;
 }
 
+/* Whether the record only holds progress, and goes when its job ends. */
+static inline bool rk_job_is_transient(const struct rk_job *job)
+{
+    return job->keep_ms == 0 && job->state == RK_JOB_LIVE && !rk_job_has_route(job);
+}
+
 /* Whether the job is in rk_queues.ended_jobs. */
 static inline bool rk_job_is_evictable(const struct rk_job *job)
 {

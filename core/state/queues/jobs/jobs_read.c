@@ -2,6 +2,7 @@
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/cold/cold.h"
+#include "state/queues/jobs/job_record.h"
 #include "state/queues/jobs/letters.h"
 
 static struct rk_value value_of(const struct rk_job *job, enum rk_job_text which)
@@ -86,8 +87,18 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
     struct rk_delivery_id id;
-    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
+    if (request->unique_key.size != 0) {
+        const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+        uint64_t number =
+            topic != NULL ? rk_dedup_find(machine, topic, true, request->unique_key, now)
+                          : 0;
+        if (number == 0) return rk_refuse(reply, RK_ERROR(NO_KEY_HOLDER));
+        id = (struct rk_delivery_id){topic->slot, machine->history, number, 0};
+        reply->id = rk_message_id_text(machine, topic, number, 0, arena);
+        if (reply->id.size == 0) return RK_ENOMEM;
+    } else if (rk_delivery_id_parse(&id, request->id) != RK_OK) {
         return rk_refuse(reply, RK_ERROR(BAD_ID));
+    }
     const struct rk_job *job = rk_job_find(machine, id.message);
     if (job != NULL && rk_job_is_dropped(job)) job = NULL;
     /* After keep_ms, the record only stands for a dead letter, or stops its return. */
@@ -98,8 +109,10 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
         job = NULL;
     const struct rk_ref ref = rk_message_find(machine, &id);
     bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
-    if (id.history != machine->history || (job == NULL && !has_message))
-        return rk_refuse(reply, RK_ERROR(NO_JOB));
+    if (id.history != machine->history ||
+        ((job == NULL || rk_job_is_transient(job)) && !has_message))
+        return request->unique_key.size != 0 ? rk_refuse(reply, RK_ERROR(NO_KEY_HOLDER))
+                                             : rk_refuse(reply, RK_ERROR(NO_JOB));
     struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
     if (out == NULL) return RK_ENOMEM;
     enum rk_status status = has_message ? message_fill(machine, ref, arena, out) : RK_OK;

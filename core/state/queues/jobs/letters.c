@@ -314,16 +314,6 @@ enum rk_status rk_letter_recall(struct rk_machine *machine, struct rk_apply *app
     return status == RK_OK ? rk_job_settle(machine, late) : status;
 }
 
-static struct rk_ref holder_of(const struct rk_machine *machine,
-                               const struct rk_topic *topic, struct rk_slice key)
-{
-    const struct rk_delivery_id id = {
-        .slot = topic->slot,
-        .message = rk_dedup_find(machine, topic, true, key, machine->time_ms)};
-    const struct rk_ref ref = rk_message_find(machine, &id);
-    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : (struct rk_ref){0};
-}
-
 struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_topic *topic,
                              struct rk_slice id)
 {
@@ -334,7 +324,7 @@ struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_t
         return (struct rk_ref){0};
     parsed.attempt = 0;
     id = rk_slice_of(text, rk_delivery_id_print(text, &parsed));
-    return holder_of(machine, topic, hidden_key(key, id));
+    return rk_dedup_holder(machine, topic, hidden_key(key, id));
 }
 
 struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
@@ -343,7 +333,7 @@ struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
 {
     if (topic == NULL || !rk_is_recall(in) || in->headers.items[1].value.size > RK_NAME_MAX)
         return (struct rk_ref){0};
-    return holder_of(machine, topic, in->headers.items[1].value);
+    return rk_dedup_holder(machine, topic, in->headers.items[1].value);
 }
 
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
@@ -357,7 +347,7 @@ enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *ap
     if (returned.size != 0)
         return rk_job_returned(machine, rk_identity_take(&unused, returned), is_void);
     if (key.size == 0 || key.size > RK_NAME_MAX) return RK_OK;
-    const struct rk_ref ref = holder_of(machine, topic, key);
+    const struct rk_ref ref = rk_dedup_holder(machine, topic, key);
     if (!rk_ref_exists(ref)) return RK_OK;
     if (!rk_is_recall(in)) return rk_ref_remove(machine, apply, ref);
     /* As in a redrive, a message in flight stays. So does one that was not thawed. */

@@ -6,6 +6,7 @@
 #include "api/delivery_id.h"
 #include "state/queues/cold/cold.h"
 #include "state/queues/tenants/flow.h"
+#include "state/queues/jobs/debounce.h"
 #include "state/queues/jobs/jobs.h"
 #include "state/queues/jobs/letters.h"
 
@@ -194,30 +195,35 @@ static enum rk_status add_delivery(struct rk_machine *machine, struct rk_apply *
     struct rk_delivery_out *out = &apply->reply->messages[apply->reply->message_count++];
     enum rk_status status = rk_message_show(machine, message, true, apply->arena, out);
     if (apply->request->report_failures) out->failures = message->failures;
+    if (apply->request->details ||
+        (apply->request->report_failures && machine->version >= RK_CONTROLS_VERSION))
+        out->published_at = rk_calendar_timestamp(machine, message->published_ms);
     if (!apply->request->details) return status;
-    out->published_at = rk_calendar_timestamp(machine, message->published_ms);
     out->first_delivered_at = rk_calendar_timestamp(machine, message->first_delivered_ms);
     out->deliveries = message->deliveries;
     return status;
 }
 
-/* The message that may follow this one in a batch of its group, or none. Limits on delivery
- * apply to the first message of each group only, so they rule such batches out. */
-static struct rk_ref next_in_group(const struct rk_message *message, uint64_t now)
+/* The message that may follow this one in a batch of its group, or none. Limits, plans and
+ * pauses apply to the first message of each group only, so they rule such batches out. */
+static struct rk_ref next_in_group(const struct rk_machine *machine,
+                                   const struct rk_message *message, uint64_t now)
 {
     const struct rk_ref none = {0};
-    if (message == NULL || message->group == NULL || rk_flow_has_limits(message->topic))
+    if (message == NULL || message->group == NULL || rk_flow_has_limits(message->topic) ||
+        rk_group_is_hidden(rk_message_group(message)))
         return none;
     const struct rk_ref next =
         rk_group_next(message->topic, message->group->digest, message->order);
     return rk_ref_exists(next) && rk_ref_state(next) == RK_MESSAGE_READY &&
-                   !rk_ref_is_expired(next, now)
+                   !rk_ref_is_expired(next, now) &&
+                   rk_tenant_control(rk_ref_tenant(machine, next)) == NULL
                ? next
                : none;
 }
 
 /* With a visibility timeout of 0, the very next consume must find the messages ready. Those
- * that become dead letters wait for their timer, because the response borrows their bytes.
+ * that would end wait for their timer, because the response borrows their bytes.
  */
 static enum rk_status time_out_deliveries(struct rk_machine *machine,
                                           struct rk_apply *apply,
@@ -228,7 +234,7 @@ static enum rk_status time_out_deliveries(struct rk_machine *machine,
     for (uint32_t i = 0; status == RK_OK && i < reply->message_count; i++) {
         struct rk_message *message =
             rk_message_in(machine, topic, reply->messages[i].id).hot;
-        if (!rk_message_is_exhausted(message))
+        if (!rk_message_is_exhausted(message) && !rk_job_is_superseded(machine, message))
             status = visibility_over(machine, apply, message);
     }
     return status;
@@ -249,7 +255,7 @@ static enum rk_status deliver(struct rk_machine *machine, struct rk_apply *apply
     enum rk_status status = rk_object_touch(machine, &topic->object);
     while (status == RK_OK && apply->reply->message_count < max) {
         struct rk_message *message;
-        struct rk_ref next = next_in_group(apply->progress.last, apply->now);
+        struct rk_ref next = next_in_group(machine, apply->progress.last, apply->now);
         if (!rk_ref_exists(next)) {
             if (rk_topic_deliverable(topic, apply->now) == 0) break;
             next = rk_message_first_ready(topic);
@@ -370,6 +376,8 @@ static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *appl
         status = rk_message_set_header(
             machine, message, (struct rk_header){RK_HEADER_REASON, apply->request->reason});
     if (status != RK_OK) return status;
+    if (rk_job_is_superseded(machine, message))
+        return rk_message_remove(machine, apply, message);
     bool is_bury = apply->request->dead && !message->topic->is_dead;
     if (is_bury || rk_message_is_exhausted(message))
         return rk_letter_bury(machine, apply, message);
@@ -409,6 +417,8 @@ static enum rk_status return_one(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_message *message)
 {
     bool may_delay = machine->version >= RK_WORKERS_VERSION;
+    if (rk_job_is_superseded(machine, message))
+        return rk_message_remove(machine, apply, message);
     if (apply->request->snooze &&
         (message->state == RK_MESSAGE_IN_FLIGHT || apply->request->delay_ms != 0)) {
         /* The position of a ready message must not change. */
@@ -448,7 +458,6 @@ enum rk_status rk_queue_extend(struct rk_machine *machine, struct rk_apply *appl
     return settle_all(machine, apply, extend_one, &apply->reply->ok);
 }
 
-/* Of a delivery that goes on; kept where the topic keeps jobs. */
 enum rk_status rk_queue_progress(struct rk_machine *machine, struct rk_apply *apply)
 {
     return settle_all(machine, apply, rk_queue_progress_one, &apply->reply->ok);
@@ -465,9 +474,34 @@ enum rk_status rk_queue_return(struct rk_machine *machine, struct rk_apply *appl
     return status;
 }
 
+enum rk_status rk_ref_delete(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_ref ref)
+{
+    struct rk_topic *topic = rk_ref_topic(ref);
+    enum rk_status status = rk_object_touch(machine, &topic->object);
+    if (status == RK_OK) status = rk_job_cancelled(machine, topic, rk_ref_number(ref));
+    return status == RK_OK ? rk_ref_remove(machine, apply, ref) : status;
+}
+
+static enum rk_status delete_by_key(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_slice key = apply->request->unique_key;
+    const struct rk_topic *topic = rk_topic_find(machine, apply->request->topic);
+    const struct rk_ref holder =
+        topic != NULL ? rk_dedup_holder(machine, topic, key) : (struct rk_ref){0};
+    if (!rk_ref_exists(holder) || rk_ref_is_purged(holder))
+        return rk_refuse(apply->reply, RK_ERROR(KEY_HOLDER_GONE));
+    const struct rk_ref earlier = rk_debounce_predecessor(machine, holder, key);
+    enum rk_status status =
+        rk_ref_exists(earlier) ? rk_ref_delete(machine, apply, earlier) : RK_OK;
+    apply->reply->deleted = true;
+    return status == RK_OK ? rk_ref_delete(machine, apply, holder) : status;
+}
+
 enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
+    if (request->unique_key.size != 0) return delete_by_key(machine, apply);
     uint32_t count = request->ids.count;
     struct rk_result *results = rk_arena_calloc(apply->arena, count + 1, sizeof(*results));
     if (results == NULL) return RK_ENOMEM;
@@ -485,11 +519,7 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
         results[i].deleted = results[i].status == RK_OK;
         apply->reply->deleted = apply->reply->deleted && results[i].deleted;
         if (named.status != RK_OK) continue;
-        struct rk_topic *topic = rk_ref_topic(named.ref);
-        status = rk_object_touch(machine, &topic->object);
-        if (status == RK_OK)
-            status = rk_job_cancelled(machine, topic, rk_ref_number(named.ref));
-        if (status == RK_OK) status = rk_ref_remove(machine, apply, named.ref);
+        status = rk_ref_delete(machine, apply, named.ref);
         if (status != RK_OK) return status;
     }
     apply->reply->is_bulk = request->is_bulk;
@@ -505,6 +535,8 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
 static enum rk_status after_timeout(struct rk_machine *machine, struct rk_apply *apply,
                                     struct rk_message *message)
 {
+    if (rk_job_is_superseded(machine, message))
+        return rk_message_remove(machine, apply, message);
     return rk_message_is_exhausted(message)
                ? rk_letter_time_out(machine, apply, message)
                : rk_message_make_ready(machine, apply, message);

@@ -25,7 +25,8 @@ static uint64_t activity_of(const struct rk_topic *topic)
 static bool is_configured(const struct rk_topic *topic)
 {
     const struct rk_topic_settings usual = rk_topic_settings_usual(topic->is_dead);
-    return topic->is_paused || memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
+    return topic->is_paused || topic->controls != NULL ||
+           memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
 }
 
 /* Its dead letters are asked for by its name. */
@@ -102,6 +103,10 @@ static enum rk_status sweep(struct rk_machine *machine, struct rk_apply *apply,
     bool has_more = false;
     enum rk_status status = rk_topic_sweep(machine, apply, topic);
     if (status == RK_OK) status = rk_windows_sweep(machine, topic, &has_more);
+    if (status == RK_OK && topic->dropped != 0)
+        status = rk_controls_sweep(machine, topic, &has_more);
+    if (status == RK_OK && topic->dropped != 0)
+        status = rk_tenants_sweep(machine, topic, &has_more);
     if (status == RK_OK && topic->dropped != 0 && topic->jobsets.all != 0)
         status = machine->queues->sets->sweep(machine, apply, topic, &has_more);
     if (has_more)
@@ -147,6 +152,7 @@ static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *ap
     topic->is_paused = false;
     rk_topic_purge(topic);
     if (machine->version >= RK_RESOURCES_VERSION) topic->dropped = machine->object_id;
+    rk_controls_drop(topic);
     struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
     if (source != NULL) {
         status = rk_object_touch(machine, &source->object);

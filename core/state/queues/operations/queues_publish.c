@@ -2,6 +2,7 @@
 #include "state/queues/queues.h"
 
 #include "state/outbox/outboxes.h"
+#include "state/queues/jobs/debounce.h"
 #include "state/queues/jobs/jobs.h"
 #include "state/queues/jobs/letters.h"
 
@@ -14,6 +15,7 @@ struct target {
     struct rk_source *source; /* or NULL */
     bool is_fanout;
     uint64_t allowed_count;          /* of new messages that a delivery may still store */
+    uint32_t replaced_count;         /* of the jobs that the request has replaced */
     uint8_t *duplicates;             /* the `value` of its response, or NULL */
     struct rk_job_identity identity; /* of the current message, if it is a returning job */
     struct rk_slice tag;             /* likewise, if it joins a job set */
@@ -44,7 +46,7 @@ static uint64_t repeated(const struct rk_machine *machine, const struct target *
     if (in->publish_id.size != 0)
         number = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
     if (number == 0 && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout &&
-        !rk_machine_has_diverged(machine))
+        !in->replaces && !rk_machine_has_diverged(machine))
         number = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
     return number;
 }
@@ -80,38 +82,49 @@ static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
     }
 }
 
+enum rk_status rk_message_store(struct rk_message **out, struct rk_machine *machine,
+                                struct rk_apply *apply, struct rk_message *fields,
+                                const struct rk_message_in *in, struct rk_slice tag,
+                                uint64_t number)
+{
+    struct rk_topic *topic = fields->topic;
+    struct rk_buf *headers = &machine->scratch;
+    uint8_t group[RK_GROUP_MAX];
+    rk_buf_reset(headers);
+    rk_headers_encode(headers, tag, in->headers);
+    if (headers->is_failed) return RK_ENOMEM;
+    fields->expires_at = apply->now + in->ttl_ms;
+    fields->priority =
+        in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1;
+    fields->encoding = in->data.encoding;
+    if (in->ttl_ms == 0) rk_ttl_take(machine, fields, topic, rk_ttl_delay(machine, in));
+    const struct rk_message_parts parts = {
+        .data = in->data.bytes,
+        .headers = rk_buf_slice(headers),
+        .group = in->replaces ? rk_hidden_group(group, in->unique_key) : in->group,
+        .tenant = in->tenant,
+        .source = in->origin.is_dead_letter ? in->origin.source : RK_SLICE_EMPTY,
+    };
+    enum rk_status status = rk_message_enter(out, machine, fields, &parts, number);
+    if (status != RK_OK) return status;
+    start_timer(machine, apply, in, *out);
+    return rk_message_attach(machine, apply, *out, topic);
+}
+
 static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply *apply,
                                     const struct target *target,
                                     const struct rk_message_in *in, struct rk_message **out)
 {
-    struct rk_topic *topic = target->topic;
     const struct rk_job_identity *identity = &target->identity;
-    struct rk_buf *headers = &machine->scratch;
-    rk_buf_reset(headers);
-    rk_headers_encode(headers, target->tag, in->headers);
-    if (headers->is_failed) return RK_ENOMEM;
     struct rk_message fields = {
-        .order = ++topic->order,
+        .topic = target->topic,
+        .order = ++target->topic->order,
         .published_ms = identity->published_ms != 0 ? identity->published_ms : apply->now,
         .attempt = identity->attempts,
         .is_settled = identity->number != 0,
-        .expires_at = apply->now + in->ttl_ms,
-        .priority = in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1,
-        .encoding = in->data.encoding,
     };
-    if (in->ttl_ms == 0) rk_ttl_take(machine, &fields, topic, rk_ttl_delay(machine, in));
-    const struct rk_message_parts parts = {
-        .data = in->data.bytes,
-        .headers = rk_buf_slice(headers),
-        .group = in->group,
-        .tenant = in->tenant,
-        .source = in->origin.is_dead_letter ? in->origin.source : RK_SLICE_EMPTY,
-    };
-    enum rk_status status =
-        rk_message_enter(out, machine, &fields, &parts, identity->number);
-    if (status != RK_OK) return status;
-    start_timer(machine, apply, in, *out);
-    return rk_message_attach(machine, apply, *out, topic);
+    return rk_message_store(out, machine, apply, &fields, in, target->tag,
+                            identity->number);
 }
 
 static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *apply,
@@ -136,21 +149,49 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
         status = machine->queues->sets->arrived(machine, apply, message);
     if (status != RK_OK) return status;
     *number = message->object.id;
-    if (in->unique_scope == RK_UNIQUE_NONE) return RK_OK;
+    if (in->unique_scope == RK_UNIQUE_NONE)
+        return apply->request->op == RK_OP_DELIVER
+                   ? rk_debounce_return(machine, apply, message)
+                   : RK_OK;
     return rk_dedup_remember(machine, apply, target->topic,
                              (enum rk_unique_scope)in->unique_scope, in->unique_key,
                              *number, message);
 }
 
-/* One message, or the number of the one that it repeats. */
+/* With fan-out, each destination replaces its own job. */
+static struct rk_ref replaced_by(const struct rk_machine *machine,
+                                 const struct target *target,
+                                 const struct rk_message_in *in)
+{
+    return in->replaces && !target->is_fanout
+               ? rk_debounce_target(machine, target->topic, in)
+               : (struct rk_ref){0};
+}
+
+/* Stores a message that is no repeat. A job that could not be thawed gives way to it. */
+static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
+                            struct target *target, const struct rk_message_in *in,
+                            uint64_t *number)
+{
+    const struct rk_ref old = replaced_by(machine, target, in);
+    if (old.hot != NULL) {
+        target->replaced_count++;
+        *number = old.hot->object.id;
+        return rk_debounce_replace(machine, apply, old.hot, in);
+    }
+    enum rk_status status = old.run != NULL ? rk_ref_remove(machine, apply, old) : RK_OK;
+    return status == RK_OK ? publish_new(machine, apply, target, in, number) : status;
+}
+
+/* One message, or the number of the one that it repeats or replaces. */
 static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *apply,
-                                  const struct target *target,
-                                  const struct rk_message_in *in, uint64_t *number)
+                                  struct target *target, const struct rk_message_in *in,
+                                  uint64_t *number)
 {
     struct rk_topic *topic = target->topic;
     *number = repeated(machine, target, in, apply->now);
     enum rk_status status =
-        *number == 0 ? publish_new(machine, apply, target, in, number) : RK_OK;
+        *number == 0 ? store(machine, apply, target, in, number) : RK_OK;
     if (status != RK_OK || in->publish_id.size == 0) return status;
     /* Also when a unique key refused it: a later repeat gets the same answer. */
     if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != 0) return RK_OK;
@@ -162,7 +203,7 @@ enum rk_status rk_topic_store(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_topic *topic, const struct rk_message_in *in,
                               struct rk_slice tag, uint64_t *number, bool *is_new)
 {
-    const struct target target = {.topic = topic, .tag = tag};
+    struct target target = {.topic = topic, .tag = tag};
     uint64_t order = topic->order;
     enum rk_status status = publish_one(machine, apply, &target, in, number);
     *is_new = topic->order != order;
@@ -196,6 +237,12 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
             (target->keys != NULL &&
              machine->queues->sets->has_key(target->set, target->keys[in - messages])))
             continue;
+        const struct rk_ref old = replaced_by(machine, target, in);
+        if (rk_ref_exists(old)) {
+            uint64_t before = rk_ref_cost(old), cost = rk_publish_cost(in);
+            added.bytes += cost > before ? cost - before : 0;
+            continue;
+        }
         uint64_t copies =
             target->is_fanout ? rk_fanout_count(machine, target->source, in) : 1;
         /* Otherwise a limit below the number of subscribers would reject every publish. */
@@ -203,8 +250,9 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
         added.count += copies;
         added.bytes += copies * rk_publish_cost(in);
     }
-    if (added.count == 0) return true;
-    if (settings->messages_max != 0 && held.count + added.count > settings->messages_max) {
+    if (added.bytes == 0) return true;
+    if (settings->messages_max != 0 && added.count != 0 &&
+        held.count + added.count > settings->messages_max) {
         if (reply != NULL)
             (void)rk_refuse(reply, RK_ERROR(TOPIC_MESSAGES), (unsigned long long)held.count,
                             (unsigned long long)settings->messages_max);
@@ -219,8 +267,35 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
     return true;
 }
 
+/* Loads the jobs that the request replaces, and the dead letters that it recalls. This
+ * comes first, because it may wait for a page. It lowers *count if one entry cannot load
+ * all. */
+static enum rk_status thaw_needed(struct rk_machine *machine, struct rk_apply *apply,
+                                  const struct target *target, uint32_t *count)
+{
+    const struct rk_topic *topic = target->topic;
+    bool is_delivery = apply->request->op == RK_OP_DELIVER;
+    if (machine->version < RK_JOBSETS_VERSION || topic == NULL || topic->cold.count == 0)
+        return RK_OK;
+    for (uint32_t *at = &apply->progress.at; *at < *count; ++*at) {
+        const struct rk_message_in *in = &apply->request->messages[*at];
+        const struct rk_ref ref = in->replaces ? replaced_by(machine, target, in)
+                                               : rk_letter_recalled(machine, topic, in);
+        struct rk_message *message;
+        if (ref.run == NULL) continue;
+        if (apply->thawed_bytes >=
+            (is_delivery ? RK_REDRIVE_BYTES_MAX : RK_THAW_BYTES_MAX)) {
+            *count = *at;
+            break;
+        }
+        enum rk_status status = rk_ref_thaw(&message, machine, apply, ref);
+        if (status != RK_OK && status != RK_PAGE_LOST) return status;
+    }
+    return RK_OK;
+}
+
 static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *apply,
-                                  const struct target *target)
+                                  struct target *target)
 {
     struct rk_jobset *set = target->set;
     const struct rk_set_hooks *sets = machine->queues->sets;
@@ -228,23 +303,25 @@ static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *a
     struct rk_topic *topic = target->topic;
     struct rk_slice *ids =
         rk_arena_calloc(apply->arena, request->message_count, sizeof(*ids));
+    bool reports = rk_publish_reports(request);
     struct rk_result *results =
-        request->report_duplicates
-            ? rk_arena_calloc(apply->arena, request->message_count, sizeof(*results))
-            : NULL;
-    if (ids == NULL || (results == NULL && request->report_duplicates)) return RK_ENOMEM;
+        reports ? rk_arena_calloc(apply->arena, request->message_count, sizeof(*results))
+                : NULL;
+    if (ids == NULL || (results == NULL && reports)) return RK_ENOMEM;
     enum rk_status status = rk_object_touch(machine, &topic->object);
     for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
         uint64_t number = 0, published = topic->published;
+        uint32_t replaced_count = target->replaced_count;
         status = set != NULL
                      ? sets->join(machine, apply, set, i, &number)
                      : publish_one(machine, apply, target, &request->messages[i], &number);
         if (status != RK_OK) break;
         ids[i] = rk_message_id_text(machine, topic, number, 0, apply->arena);
         if (ids[i].size == 0) status = RK_ENOMEM;
-        if (results != NULL)
-            results[i] =
-                (struct rk_result){.id = ids[i], .deleted = topic->published == published};
+        if (results == NULL) continue;
+        results[i].id = ids[i];
+        results[i].replaced = target->replaced_count != replaced_count;
+        results[i].deleted = topic->published == published && !results[i].replaced;
     }
     if (status == RK_OK && set != NULL) status = sets->added(machine, apply, set);
     if (status != RK_OK) return status;
@@ -285,10 +362,12 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
         rk_fanout_batch_count(target.source, request) < request->message_count)
         return rk_refuse(apply->reply, RK_ERROR(FANOUT_SIZE),
                          (unsigned long long)target.source->routes.count);
-    if (!has_room(machine, &target, request->messages, request->message_count,
-                  apply->reply))
+    if (!apply->is_resumed && !has_room(machine, &target, request->messages,
+                                        request->message_count, apply->reply))
         return RK_OK;
-    status = publish_all(machine, apply, &target);
+    uint32_t thawed_count = request->message_count;
+    status = thaw_needed(machine, apply, &target, &thawed_count);
+    if (status == RK_OK) status = publish_all(machine, apply, &target);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_TOPIC, request->topic, RK_SLICE_EMPTY);
 }
@@ -411,28 +490,6 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     return rk_notice_add_dropped(apply, target->topic, in);
 }
 
-/* Loads the dead letters that a delivery recalls. This comes first, because it may wait for
- * a page. It lowers *count if one entry cannot load them all. */
-static enum rk_status thaw_recalled(struct rk_machine *machine, struct rk_apply *apply,
-                                    const struct rk_topic *topic, uint32_t *count)
-{
-    if (machine->version < RK_JOBSETS_VERSION || topic == NULL || topic->cold.count == 0)
-        return RK_OK;
-    for (uint32_t *at = &apply->progress.at; *at < *count; ++*at) {
-        const struct rk_ref ref =
-            rk_letter_recalled(machine, topic, &apply->request->messages[*at]);
-        struct rk_message *message;
-        if (ref.run == NULL) continue;
-        if (apply->thawed_bytes >= RK_REDRIVE_BYTES_MAX) {
-            *count = *at;
-            break;
-        }
-        enum rk_status status = rk_ref_thaw(&message, machine, apply, ref);
-        if (status != RK_OK && status != RK_PAGE_LOST) return status;
-    }
-    return RK_OK;
-}
-
 enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -444,7 +501,7 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
     uint32_t count = target.is_fanout ? rk_fanout_batch_count(target.source, request)
                                       : request->message_count;
     struct rk_watermark *watermark = NULL;
-    enum rk_status status = thaw_recalled(machine, apply, target.topic, &count);
+    enum rk_status status = thaw_needed(machine, apply, &target, &count);
     uint64_t noticed_jobs = 0;
     for (uint32_t i = 0; status == RK_OK && i < count && noticed_jobs < RK_PURGE_SLICE;
          i++) {

@@ -6,6 +6,7 @@
 #include "state/queues/cold/cold.h"
 #include "state/queues/tenants/flow.h"
 #include "state/queues/jobs/jobs.h"
+#include "state/queues/operations/selection.h"
 #include "state/outbox.h"
 
 enum {
@@ -60,6 +61,8 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
         .state = state_text(message),
         .blob = message->is_view ? NULL : message,
     };
+    out->is_final = is_delivery && machine->version >= RK_CONTROLS_VERSION &&
+                    rk_message_is_exhausted(message);
     if (is_delivery && message->timeouts != 0) {
         /* After one timeout, the last attempt must not depend on other jobs either. */
         out->last_attempt = rk_message_is_exhausted(message);
@@ -182,7 +185,7 @@ static enum rk_status peek_page(const struct rk_machine *machine,
          looks < PEEK_LOOKS_MAX && (looks == 0 || walk.probes < PEEK_PROBES_MAX);
          looks++) {
         enum rk_status status =
-            !is_filtered || rk_ref_state(walk.at) == state
+            rk_state_matches(request, walk.at)
                 ? peek_add(machine, request, &load, walk.at, arena, reply)
                 : RK_OK;
         if (status == RK_ELIMIT || (status == RK_PAGE_LOST && reply->message_count != 0))
@@ -195,6 +198,37 @@ static enum rk_status peek_page(const struct rk_machine *machine,
     return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
 }
 
+/* The same with a selector. Its `after` is a position, or else the ID of a message. */
+static enum rk_status peek_selected(const struct rk_machine *machine,
+                                    const struct rk_topic *topic,
+                                    const struct rk_request *request,
+                                    struct rk_arena *arena, struct rk_reply *reply)
+{
+    struct rk_selection selection;
+    struct rk_selection_position position;
+    rk_selection_begin(&selection, machine, request, topic, NULL);
+    if (request->after.size != 0 &&
+        !rk_selection_position_parse(&position, request->after)) {
+        const struct rk_ref after = rk_message_in(machine, topic, request->after);
+        if (!rk_ref_exists(after)) return rk_refuse(reply, RK_ERROR(CURSOR_GONE));
+        selection.position.stretches[0].after = rk_ref_order(after);
+    }
+    uint64_t limit = rk_list_limit(request);
+    reply->messages = rk_arena_calloc(arena, limit, sizeof(*reply->messages));
+    if (reply->messages == NULL) return RK_ENOMEM;
+    struct peek_load load = {0};
+    struct rk_ref ref;
+    while (rk_ref_exists(ref = rk_selection_next(&selection, 0, topic, RK_WALK_ALL)) &&
+           reply->message_count < limit) {
+        enum rk_status status = peek_add(machine, request, &load, ref, arena, reply);
+        if (status == RK_ELIMIT || (status == RK_PAGE_LOST && reply->message_count != 0))
+            break;
+        if (status != RK_OK) return status;
+        rk_selection_pass(&selection, 0, rk_ref_order(ref));
+    }
+    return rk_selection_end(&selection, arena, reply);
+}
+
 enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request *request,
                              uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
@@ -205,6 +239,8 @@ enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request
     if (request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
     if (topic == NULL) return RK_OK;
     if (request->id.size != 0) return peek_one(machine, topic, request, arena, reply);
+    if (rk_request_has_selector(request))
+        return peek_selected(machine, topic, request, arena, reply);
     return peek_page(machine, topic, request, arena, reply);
 }
 
@@ -229,6 +265,12 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
         .settings = topic->settings,
         .tenants = topic->flow != NULL ? topic->flow->active_count : 0,
     };
+    if (topic->controls != NULL) {
+        uint64_t resume_at = rk_control_resume_at(rk_control_find(topic, RK_SLICE_EMPTY));
+        out->plans = topic->controls->plan_count;
+        out->pauses = topic->controls->pause_count;
+        if (resume_at != 0) out->resume_at = rk_calendar_time(machine, resume_at);
+    }
     const struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
     if (source == NULL) return;
     out->outbox = source->entry_count;

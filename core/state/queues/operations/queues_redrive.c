@@ -4,7 +4,9 @@
 #include "api/rights.h"
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/jobs/debounce.h"
 #include "state/queues/jobs/letters.h"
+#include "state/queues/operations/selection.h"
 
 struct redrive {
     struct rk_machine *machine;
@@ -144,7 +146,8 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
     message->timeouts = 0;
     message->first_delivered_ms = 0;
     message->is_settled = true;
-    return rk_message_arrive(machine, apply, message, to);
+    status = rk_message_arrive(machine, apply, message, to);
+    return status == RK_OK ? rk_debounce_return(machine, apply, message) : status;
 }
 
 /* Whether it arrived as a dead letter in the topic that the request names. These always
@@ -241,6 +244,53 @@ static enum rk_status move_oldest(const struct redrive *redrive)
     return status == RK_EBUSY ? RK_OK : status;
 }
 
+/* RK_ELIMIT: a further match exceeds the request's limit. */
+static enum rk_status move_stretch(const struct redrive *redrive, uint32_t at,
+                                   const struct rk_topic *topic, enum rk_walk_scope scope)
+{
+    struct rk_apply *apply = redrive->apply;
+    struct rk_selection *selection = apply->progress.selection;
+    struct rk_ref ref;
+    while (rk_ref_exists(ref = rk_selection_next(selection, at, topic, scope))) {
+        uint64_t order = rk_ref_order(ref);
+        struct rk_message *message;
+        if (apply->reply->count == apply->request->limit) return RK_ELIMIT;
+        enum rk_status status = thaw(&message, redrive, ref);
+        if (status == RK_OK) status = move(redrive, message);
+        if (status != RK_OK) return status;
+        rk_selection_pass(selection, at, order);
+    }
+    return RK_OK;
+}
+
+/* The same for the dead letters of a tenant or a group. It returns a position instead of
+ * `more`. */
+static enum rk_status move_selected(const struct redrive *redrive)
+{
+    struct rk_apply *apply = redrive->apply;
+    struct rk_reply *reply = apply->reply;
+    struct rk_topic *named = redrive->named != redrive->dead ? redrive->named : NULL;
+    if (!apply->is_resumed) {
+        apply->progress.selection =
+            rk_arena_alloc(apply->arena, sizeof(struct rk_selection));
+        if (apply->progress.selection == NULL) return RK_ENOMEM;
+        rk_selection_begin(apply->progress.selection, redrive->machine, apply->request,
+                           redrive->dead, named);
+    }
+    apply->progress.selection->request = apply->request;
+    enum rk_status status = move_stretch(redrive, 0, redrive->dead, RK_WALK_ALL);
+    if (status == RK_OK) status = move_stretch(redrive, 1, named, RK_WALK_DEAD_LETTERS);
+    if (status == RK_EBUSY && !reply->more && reply->count == 0) {
+        reply->ok = false;
+        return rk_refuse(reply, RK_ERROR(REDRIVE_FULL));
+    }
+    bool may_go_on = (status == RK_EDENIED || status == RK_PAGE_LOST) && reply->count != 0;
+    if (status != RK_OK && status != RK_EBUSY && status != RK_ELIMIT && !may_go_on)
+        return status;
+    reply->more = false;
+    return rk_selection_end(apply->progress.selection, apply->arena, reply);
+}
+
 /* A dead letter is moved. A delayed message of the topic itself becomes ready, unless the
  * caller wants it in another topic. */
 static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice id)
@@ -275,6 +325,8 @@ static enum rk_status move_all(const struct redrive *redrive)
         status = rk_object_touch(redrive->machine, &redrive->dead->object);
     if (status == RK_OK && redrive->base != NULL)
         status = rk_object_touch(redrive->machine, &redrive->base->object);
+    if (status == RK_OK && rk_request_has_selector(redrive->apply->request))
+        return move_selected(redrive);
     if (status == RK_OK && ids->count == 0) return move_oldest(redrive);
     for (uint32_t *at = &redrive->apply->progress.at;
          status == RK_OK && *at < ids->count;) {

@@ -7,6 +7,7 @@
 #include "state/figures.h"
 #include "state/outbox.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/tenants/flow.h"
 
 enum {
     BACKLOG_UNIT = 16,  /* smaller backlogs are normal in a busy queue and are not ranked */
@@ -45,6 +46,9 @@ static void totals_add(struct rk_queues *queues, const struct rk_topic *topic,
     sum->expired += sign * topic->expired;
     sum->jobsets_open += sign * topic->jobsets.open;
     sum->jobsets_running += sign * topic->jobsets.running;
+    if (topic->controls == NULL) return;
+    sum->plans += sign * topic->controls->plan_count;
+    sum->pauses += sign * topic->controls->pause_count;
 }
 
 void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic)
@@ -177,7 +181,8 @@ static uint64_t oldest_ms(const struct rk_machine *machine, const struct rk_topi
     for (int i = 0;
          i < TENANT_LOOKS && walk.probes < PROBES_MAX && rk_ref_exists(rk_walk_next(&walk));
          i++)
-        if (is_poppable(walk.at)) most = since(machine, walk.at, now, most);
+        if (is_poppable(walk.at) && !rk_tenant_is_paused(rk_ref_tenant(machine, walk.at)))
+            most = since(machine, walk.at, now, most);
     return since(machine, rk_message_first_ready(topic), now, most);
 }
 

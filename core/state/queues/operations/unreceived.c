@@ -3,6 +3,7 @@
  * Those in flight get their whole visibility timeout again. Those that have timed out are
  * refunded, as if they had been returned in time. The Redis scripts have the same rules. */
 #include "state/queues/cold/cold.h"
+#include "state/queues/jobs/debounce.h"
 #include "state/queues/jobs/jobs.h"
 #include "state/queues/jobs/letters.h"
 
@@ -23,7 +24,8 @@ static enum rk_status refund(struct rk_machine *machine, struct rk_apply *apply,
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status == RK_OK && message->source_size == 0)
         status = rk_letter_revive(machine, apply, message, home);
-    return status == RK_OK ? rk_message_arrive(machine, apply, message, home) : status;
+    if (status == RK_OK) status = rk_message_arrive(machine, apply, message, home);
+    return status == RK_OK ? rk_debounce_return(machine, apply, message) : status;
 }
 
 enum rk_status rk_message_collect(struct rk_machine *machine, struct rk_apply *apply,

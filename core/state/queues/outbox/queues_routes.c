@@ -137,6 +137,7 @@ enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topi
         message.headers.count--;
         message.unique_scope = RK_UNIQUE_NONE;
         message.unique_key = RK_SLICE_EMPTY;
+        if (rk_group_is_hidden(message.group)) message.group = RK_SLICE_EMPTY;
     }
     if (message.ttl_ms == 0 && topic->settings.ttl_ms != 0)
         message.ttl_ms = rk_ttl_delay(machine, in) + topic->settings.ttl_ms;

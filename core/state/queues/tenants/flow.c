@@ -2,55 +2,36 @@
 #include "state/queues/tenants/flow.h"
 
 #include "base/assert.h"
+#include "state/kernel/meter.h"
 #include "state/queues/cold/cold.h"
-
-enum {
-    TOKEN = 1000,     /* a bucket counts thousandths, so it gains `rate` of them per ms */
-    WAKE_MIN_MS = 20, /* limits the log entries for timers at high rates */
-};
 
 static uint64_t min(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-/* --- token buckets; rate is never 0 */
-
-static uint64_t bucket_used(const struct rk_bucket *bucket, uint64_t rate, uint64_t now)
+static struct rk_rate rate_of(const struct rk_topic_settings *settings)
 {
-    uint64_t used = min(bucket->used, rate * TOKEN); /* the rate may have been lowered */
-    uint64_t gained = now > bucket->at_ms ? min(now - bucket->at_ms, 1000) * rate : 0;
-    return used - min(used, gained);
+    return (struct rk_rate){settings->rate_max, settings->rate_period_ms};
 }
 
-static uint64_t bucket_tokens(const struct rk_bucket *bucket, uint64_t rate, uint64_t now)
+/* If the topic's bucket is empty, sets the timer to its next token and returns true. */
+static bool wait_for_token(struct rk_machine *machine, struct rk_flow *flow)
 {
-    return (rate * TOKEN - bucket_used(bucket, rate, now)) / TOKEN;
+    uint64_t at =
+        rk_bucket_wake_at(&flow->bucket, rate_of(&flow->topic->settings), machine->time_ms);
+    if (at != 0) rk_timer_start_at(machine, &flow->object, at);
+    return at != 0;
 }
 
-static void bucket_take(struct rk_bucket *bucket, uint64_t rate, uint64_t now,
-                        uint64_t count)
+/* The same for a touched tenant. Its wait counts from the bucket's own time, so the result
+ * does not depend on when this is called. */
+static void throttle(struct rk_machine *machine, struct rk_tenant *tenant,
+                     struct rk_rate rate)
 {
-    *bucket = (struct rk_bucket){bucket_used(bucket, rate, now) + count * TOKEN, now};
-}
-
-/* If the bucket is empty, sets the timer to its next token and returns true. */
-static bool wait_for_token(struct rk_machine *machine, struct rk_object *object,
-                           const struct rk_bucket *bucket, uint64_t rate)
-{
-    uint64_t now = machine->time_ms;
-    if (rate == 0 || bucket_tokens(bucket, rate, now) != 0) return false;
-    uint64_t missing = bucket_used(bucket, rate, now) - (rate - 1) * TOKEN;
-    uint64_t wait_ms = (missing + rate - 1) / rate;
-    rk_timer_start_at(machine, object,
-                      now + (wait_ms > WAKE_MIN_MS ? wait_ms : WAKE_MIN_MS));
-    return true;
-}
-
-uint64_t rk_tenant_refill_ms(const struct rk_tenant *tenant, uint64_t now)
-{
-    uint64_t rate = tenant->flow->topic->settings.tenant_rate_max;
-    return rate != 0 ? (bucket_used(&tenant->bucket, rate, now) + rate - 1) / rate : 0;
+    uint64_t at = rk_bucket_wake_at(&tenant->bucket, rate, tenant->bucket.at_ms);
+    tenant->is_throttled = at > machine->time_ms;
+    if (tenant->is_throttled) rk_timer_start_at(machine, &tenant->object, at);
 }
 
 /* --- the schedule */
@@ -80,13 +61,13 @@ static uint64_t in_flight_left(uint64_t max, const uint64_t state_counts[3])
 /* It depends on no clock, so that a restored machine has the same schedule. */
 static uint64_t offer_of(const struct rk_tenant *tenant)
 {
-    const struct rk_topic_settings *limits = &tenant->flow->topic->settings;
-    uint64_t count = min(tenant->ready->count, in_flight_left(limits->tenant_in_flight_max,
-                                                              tenant->state_counts));
-    if (limits->tenant_rate_max == 0) return count;
+    if (rk_tenant_is_paused(tenant)) return 0;
+    const struct rk_limits limits = rk_tenant_limits(tenant);
+    uint64_t count = min(tenant->ready->count,
+                         in_flight_left(limits.in_flight_max, tenant->state_counts));
+    if (limits.rate.max == 0) return count;
     if (tenant->is_throttled) return 0;
-    uint64_t tokens =
-        bucket_tokens(&tenant->bucket, limits->tenant_rate_max, tenant->bucket.at_ms);
+    uint64_t tokens = rk_bucket_tokens(&tenant->bucket, limits.rate, tenant->bucket.at_ms);
     return min(count, tokens != 0 ? tokens : 1);
 }
 
@@ -119,6 +100,18 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
     if (offered != 0 && tenant->offered == 0) schedule_insert(flow, tenant);
     flow->offered += offered - tenant->offered;
     tenant->offered = offered;
+}
+
+enum rk_status rk_tenant_reconsider(struct rk_machine *machine, struct rk_tenant *tenant)
+{
+    rk_tenant_refresh(tenant);
+    if (machine->version >= RK_CONTROLS_VERSION && tenant->bucket.used != 0) {
+        enum rk_status status = rk_object_touch(machine, &tenant->object);
+        if (status != RK_OK) return status;
+        throttle(machine, tenant, rk_tenant_limits(tenant).rate);
+    }
+    rk_tenant_schedule(tenant);
+    return RK_OK;
 }
 
 struct rk_ref rk_flow_next(const struct rk_flow *flow)
@@ -157,9 +150,10 @@ enum rk_status rk_topic_configure(struct rk_machine *machine, struct rk_topic *t
 {
     const struct rk_topic_settings old = topic->settings;
     bool changes_tenants = old.tenant_in_flight_max != next->tenant_in_flight_max ||
-                           old.tenant_rate_max != next->tenant_rate_max;
+                           old.tenant_rate_max != next->tenant_rate_max ||
+                           old.tenant_rate_period_ms != next->tenant_rate_period_ms;
     if (!changes_tenants && old.in_flight_max == next->in_flight_max &&
-        old.rate_max == next->rate_max) {
+        old.rate_max == next->rate_max && old.rate_period_ms == next->rate_period_ms) {
         topic->settings = *next;
         return RK_OK;
     }
@@ -168,16 +162,15 @@ enum rk_status rk_topic_configure(struct rk_machine *machine, struct rk_topic *t
     if (status != RK_OK) return status;
     struct rk_flow *flow = topic->flow;
     topic->settings = *next;
-    if (old.rate_max != 0) bucket_take(&flow->bucket, old.rate_max, machine->time_ms, 0);
-    (void)wait_for_token(machine, &flow->object, &flow->bucket, next->rate_max);
-    if (changes_tenants) {
-        rk_list_each (link, &flow->tenants) {
-            struct rk_tenant *tenant = RK_CONTAINER(link, struct rk_tenant, link);
-            rk_tenant_refresh(tenant);
-            rk_tenant_schedule(tenant);
-        }
-    }
-    return rk_flow_release(machine, topic);
+    if (machine->version >= RK_CONTROLS_VERSION)
+        rk_timer_stop(machine, &flow->object);
+    else if (old.rate_max != 0)
+        rk_bucket_take(&flow->bucket, rate_of(&old), machine->time_ms, 0);
+    (void)wait_for_token(machine, flow);
+    for (struct rk_list *link = flow->tenants.next;
+         changes_tenants && status == RK_OK && link != &flow->tenants; link = link->next)
+        status = rk_tenant_reconsider(machine, RK_CONTAINER(link, struct rk_tenant, link));
+    return status == RK_OK ? rk_flow_release(machine, topic) : status;
 }
 
 uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now)
@@ -186,7 +179,7 @@ uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now)
     uint64_t count = min(flow->offered,
                          in_flight_left(limits->in_flight_max, flow->topic->state_counts));
     if (limits->rate_max == 0) return count;
-    return min(count, bucket_tokens(&flow->bucket, limits->rate_max, now));
+    return min(count, rk_bucket_tokens(&flow->bucket, rate_of(limits), now));
 }
 
 bool rk_flow_admits(const struct rk_message *message)
@@ -194,9 +187,9 @@ bool rk_flow_admits(const struct rk_message *message)
     const struct rk_topic *topic = message->topic;
     const struct rk_tenant *tenant = rk_tenant_find(topic, rk_message_tenant(message));
     if (tenant == NULL) return true;
-    const struct rk_topic_settings *limits = &topic->settings;
-    return in_flight_left(limits->in_flight_max, topic->state_counts) != 0 &&
-           in_flight_left(limits->tenant_in_flight_max, tenant->state_counts) != 0;
+    return in_flight_left(topic->settings.in_flight_max, topic->state_counts) != 0 &&
+           in_flight_left(rk_tenant_limits(tenant).in_flight_max, tenant->state_counts) !=
+               0;
 }
 
 enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_message *message)
@@ -208,13 +201,18 @@ enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_messag
     if (status != RK_OK) return status;
     rk_tenant_unschedule(tenant);
     tenant->turns[message->priority] = ++flow->turn;
-    uint64_t rate = flow->topic->settings.rate_max;
-    if (rate != 0) bucket_take(&flow->bucket, rate, machine->time_ms, 1);
-    if (!rk_timer_is_armed(&flow->object))
-        (void)wait_for_token(machine, &flow->object, &flow->bucket, rate);
-    rate = flow->topic->settings.tenant_rate_max;
-    if (rate != 0) bucket_take(&tenant->bucket, rate, machine->time_ms, 1);
-    tenant->is_throttled = wait_for_token(machine, &tenant->object, &tenant->bucket, rate);
+    struct rk_rate rate = rate_of(&flow->topic->settings);
+    if (rate.max != 0) {
+        rk_bucket_take(&flow->bucket, rate, machine->time_ms, 1);
+        if (!rk_timer_is_armed(&flow->object)) (void)wait_for_token(machine, flow);
+    }
+    rate = rk_tenant_limits(tenant).rate;
+    tenant->is_throttled = false;
+    if (rate.max == 0) return RK_OK;
+    bool changes_account = (tenant->bucket.period_ms != 0) != (rate.period_ms != 0);
+    rk_bucket_take(&tenant->bucket, rate, machine->time_ms, 1);
+    if (changes_account) rk_meter_reassign(machine, &tenant->object);
+    throttle(machine, tenant, rate);
     return RK_OK;
 }
 
@@ -222,18 +220,19 @@ enum rk_status rk_flow_due(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_object *object)
 {
     struct rk_flow *flow = RK_CONTAINER(object, struct rk_flow, object);
-    if (!wait_for_token(machine, object, &flow->bucket, flow->topic->settings.rate_max))
-        rk_topic_tell_ready(apply, flow->topic);
-    return RK_OK;
+    if (!wait_for_token(machine, flow)) rk_topic_tell_ready(apply, flow->topic);
+    return rk_flow_release(machine, flow->topic);
 }
 
 enum rk_status rk_tenant_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object)
 {
     struct rk_tenant *tenant = RK_CONTAINER(object, struct rk_tenant, object);
-    uint64_t rate = tenant->flow->topic->settings.tenant_rate_max;
-    if (rate != 0) bucket_take(&tenant->bucket, rate, apply->now, 0);
-    tenant->is_throttled = wait_for_token(machine, object, &tenant->bucket, rate);
+    const struct rk_rate rate = rk_tenant_limits(tenant).rate;
+    /* At a high rate, several tokens have arrived, and the offer has to show them. */
+    if (rate.max != 0 && rate.period_ms == 0 && tenant->bucket.period_ms == 0)
+        rk_bucket_take(&tenant->bucket, rate, apply->now, 0);
+    throttle(machine, tenant, rate);
     rk_tenant_refresh(tenant);
     rk_tenant_schedule(tenant);
     if (tenant->offered != 0) rk_topic_tell_ready(apply, tenant->flow->topic);

@@ -1,31 +1,27 @@
 /* flow.h - inside core/state: fairness between tenants, and limits on delivery.
  *
- * A topic has a struct rk_flow only while it has limits or named tenants. Each tenant then
- * has its own ready messages. Within a priority, the tenant that was served least recently
- * is next, and a new tenant starts last. A tenant that has reached a limit is not
- * scheduled, so a consume never looks at it.
+ * A topic has a struct rk_flow only while it has limits, named tenants or a used bucket.
+ * Each tenant then has its own ready messages. Within a priority, the tenant that was
+ * served least recently is next, and a new tenant starts last. A tenant that has reached a
+ * limit is not scheduled, so a consume never looks at it.
  *
  * Records hold the turns and the token buckets. The schedule is derived from them. */
 #ifndef RK_STATE_FLOW_H
 #define RK_STATE_FLOW_H
 
 #include "state/queues/queues.h"
+#include "state/queues/tenants/controls.h"
 
 enum {
     RK_FLOW_BYTES = 512, /* logical bytes */
     RK_TENANT_BYTES = 640,
 };
 
-/* A token bucket that holds one second's worth of deliveries. Zeroed, it is full. */
-struct rk_bucket {
-    uint64_t used; /* thousandths of a token that were missing at at_ms */
-    uint64_t at_ms;
-};
-
 struct rk_flow {
-    struct rk_object
-        object; /* first; its timer expires when the bucket has a token again */
-    /* The flow's record holds the topic's four limits on delivery, so the flow is touched
+    /* First. Its timer expires when the bucket has a token again, or when the flow is no
+     * longer needed. */
+    struct rk_object object;
+    /* The flow's record holds the topic's limits on delivery, so the flow is touched
      * before they change. */
     struct rk_topic *topic;
     struct rk_bucket bucket;
@@ -55,7 +51,8 @@ struct rk_tenant {
     /* Derived. */
     struct rk_map_node node;
     struct rk_list link;
-    uint64_t purged_order; /* if the topic's differs, everything below is outdated */
+    struct rk_control *control; /* or NULL; see rk_tenant_control */
+    uint64_t purged_order;      /* if the topic's differs, everything below is outdated */
     struct rk_list waiting_link;
     struct rk_heap_node waiting_node;
     uint8_t priority; /* at which it is scheduled */
@@ -68,6 +65,34 @@ struct rk_tenant {
     struct rk_ready own_ready;
     uint8_t name[];
 };
+
+/* Its plan and its pause. NULL: it has neither, or `tenant` is NULL. */
+static inline const struct rk_control *rk_tenant_control(const struct rk_tenant *tenant)
+{
+    const struct rk_control *control = tenant != NULL ? tenant->control : NULL;
+    return control != NULL && !rk_control_is_dropped(control, tenant->flow->topic) ? control
+                                                                                   : NULL;
+}
+
+static inline bool rk_tenant_is_paused(const struct rk_tenant *tenant)
+{
+    return rk_tenant_control(tenant) != NULL && tenant->control->is_paused;
+}
+
+/* Those of its plan, or else the topic's defaults. */
+static inline struct rk_limits rk_tenant_limits(const struct rk_tenant *tenant)
+{
+    const struct rk_topic_settings *settings = &tenant->flow->topic->settings;
+    const struct rk_control *control = rk_tenant_control(tenant);
+    struct rk_limits limits = {
+        settings->tenant_in_flight_max,
+        {settings->tenant_rate_max, settings->tenant_rate_period_ms}};
+    if (control == NULL) return limits;
+    if (control->plan.in_flight_max != 0)
+        limits.in_flight_max = control->plan.in_flight_max;
+    if (control->plan.rate.max != 0) limits.rate = control->plan.rate;
+    return limits;
+}
 
 /* Every function here that returns a status can fail with RK_ENOMEM. */
 
@@ -93,8 +118,9 @@ void rk_flow_purge(struct rk_flow *flow);
 /* Updates the place of a tenant in the schedule, after any change to it. */
 void rk_tenant_schedule(struct rk_tenant *tenant);
 void rk_tenant_unschedule(struct rk_tenant *tenant);
-/* The time until the tenant's bucket is full. */
-uint64_t rk_tenant_refill_ms(const struct rk_tenant *tenant, uint64_t now);
+/* The same after a change to its limits or its pause. */
+RK_MUST_CHECK enum rk_status rk_tenant_reconsider(struct rk_machine *machine,
+                                                  struct rk_tenant *tenant);
 enum rk_status rk_flow_due(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_object *object);
 enum rk_status rk_tenant_due(struct rk_machine *machine, struct rk_apply *apply,
@@ -106,12 +132,15 @@ bool rk_tenant_is_before(const struct rk_heap_node *a, const struct rk_heap_node
 /* Creates the flow of a topic if it has none. */
 RK_MUST_CHECK enum rk_status rk_flow_ensure(struct rk_machine *machine,
                                             struct rk_topic *topic);
-/* Removes the flow of a topic if it has neither limits nor named tenants. */
+/* Removes the flow of a topic if it is not needed, now or when its buckets are full. */
 RK_MUST_CHECK enum rk_status rk_flow_release(struct rk_machine *machine,
                                              struct rk_topic *topic);
 /* For queue.drop, after the purge: resets the settings and removes one step of tenants. */
 RK_MUST_CHECK enum rk_status rk_topic_reset(struct rk_machine *machine,
                                             struct rk_topic *topic);
+/* Removes a further step of them, and sets *has_more if some are left. */
+RK_MUST_CHECK enum rk_status rk_tenants_sweep(struct rk_machine *machine,
+                                              struct rk_topic *topic, bool *has_more);
 /* The tenant with that name, up to date. NULL if there is none, or no flow. */
 struct rk_tenant *rk_tenant_find(const struct rk_topic *topic, struct rk_slice name);
 /* Resets a tenant whose messages were purged. */
@@ -125,6 +154,11 @@ RK_MUST_CHECK enum rk_status rk_tenant_join(struct rk_tenant **out,
  * removed with it. */
 RK_MUST_CHECK enum rk_status rk_tenant_release(struct rk_machine *machine,
                                                struct rk_tenant *tenant);
+/* For a migration: sets the bucket of the tenant `name`, or with NULL that of the topic. */
+RK_MUST_CHECK enum rk_status rk_flow_fill_bucket(struct rk_machine *machine,
+                                                 struct rk_topic *topic,
+                                                 const struct rk_slice *name,
+                                                 struct rk_bucket bucket);
 static inline uint64_t rk_tenant_message_count(const struct rk_tenant *tenant)
 {
     return tenant->state_counts[0] + tenant->state_counts[1] + tenant->state_counts[2];

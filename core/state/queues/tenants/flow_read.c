@@ -59,7 +59,12 @@ enum rk_status rk_queue_tenants(struct rk_machine *machine,
     reply->is_bulk = true;
     reply->tenants = rk_arena_calloc(arena, 2 * limit, sizeof(*reply->tenants));
     if (reply->tenants == NULL) return RK_ENOMEM;
-    if (topic->flow != NULL) {
+    if (request->tenant.size != 0) {
+        const struct rk_tenant *tenant = rk_tenant_find(topic, request->tenant);
+        if (tenant == NULL || rk_tenant_message_count(tenant) == 0) return RK_OK;
+        reply->tenants[0] = line_of(tenant->node.key, tenant->state_counts, tenant->bytes);
+        reply->count = reply->tenant_count = 1;
+    } else if (topic->flow != NULL) {
         collect(reply, topic->flow, limit);
     } else if (topic->message_count != 0) {
         reply->tenants[0] = line_of(RK_SLICE_EMPTY, topic->state_counts, topic->bytes);

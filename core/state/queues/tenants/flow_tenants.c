@@ -59,6 +59,7 @@ static enum rk_status tenant_enter(struct rk_tenant **out, struct rk_machine *ma
     rk_ready_init(&tenant->own_ready);
     tenant->ready = name.size != 0 ? &tenant->own_ready : &flow->topic->ready;
     tenant->flow = flow;
+    tenant->control = rk_control_of_tenant(flow->topic, name);
     tenant->purged_order = flow->topic->purged_order;
     flow->named_count += name.size != 0;
     *out = tenant;
@@ -133,10 +134,32 @@ enum rk_status rk_flow_ensure(struct rk_machine *machine, struct rk_topic *topic
     return RK_OK;
 }
 
+/* Keeps an object until `at`, unless its timer will look at it anyway. */
+static enum rk_status keep_until(struct rk_machine *machine, struct rk_object *object,
+                                 uint64_t at)
+{
+    if (rk_timer_is_armed(object)) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, object);
+    if (status == RK_OK) rk_timer_start_at(machine, object, at);
+    return status;
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 enum rk_status rk_flow_release(struct rk_machine *machine, struct rk_topic *topic)
 {
     struct rk_flow *flow = topic->flow;
-    if (flow->named_count != 0 || rk_flow_has_limits(topic)) return RK_OK;
+    if (flow->named_count != 0 || rk_flow_has_limits(topic) ||
+        (topic->settings.rate_period_ms | topic->settings.tenant_rate_period_ms) != 0)
+        return RK_OK;
+    const struct rk_tenant *unnamed = rk_tenant_find(topic, RK_SLICE_EMPTY);
+    uint64_t full_at = later(rk_bucket_full_at(&flow->bucket),
+                             unnamed != NULL ? rk_bucket_full_at(&unnamed->bucket) : 0);
+    if (machine->version >= RK_CONTROLS_VERSION && full_at > machine->time_ms)
+        return keep_until(machine, &flow->object, full_at);
     enum rk_status status = tenants_remove(machine, flow, 1);
     if (status == RK_OK) status = rk_object_touch(machine, &flow->object);
     if (status != RK_OK) return status;
@@ -153,8 +176,32 @@ enum rk_status rk_topic_reset(struct rk_machine *machine, struct rk_topic *topic
     if (status != RK_OK) return status;
     topic->settings = rk_topic_settings_usual(topic->is_dead);
     if (flow == NULL) return RK_OK;
+    if (machine->version >= RK_CONTROLS_VERSION) {
+        flow->bucket = (struct rk_bucket){0};
+        rk_timer_stop(machine, &flow->object);
+    }
     status = tenants_remove(machine, flow, rk_machine_step(machine, RK_PURGE_SLICE));
     return status == RK_OK ? rk_flow_release(machine, topic) : status;
+}
+
+enum rk_status rk_tenants_sweep(struct rk_machine *machine, struct rk_topic *topic,
+                                bool *has_more)
+{
+    uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+    if (topic->flow == NULL || machine->version < RK_CONTROLS_VERSION) return RK_OK;
+    rk_list_each_safe (link, &topic->flow->tenants) {
+        struct rk_tenant *tenant = RK_CONTAINER(link, struct rk_tenant, link);
+        if (tenant->object.id > topic->dropped) break;
+        rk_tenant_refresh(tenant);
+        if (rk_tenant_message_count(tenant) != 0) continue; /* it is in use again */
+        if (left-- == 0) {
+            *has_more = true;
+            break;
+        }
+        enum rk_status status = tenant_remove(machine, tenant);
+        if (status != RK_OK) return status;
+    }
+    return rk_flow_release(machine, topic);
 }
 
 void rk_tenant_refresh(struct rk_tenant *tenant)
@@ -200,17 +247,34 @@ enum rk_status rk_tenant_release(struct rk_machine *machine, struct rk_tenant *t
 {
     if (rk_tenant_message_count(tenant) != 0) return RK_OK;
     struct rk_topic *topic = tenant->flow->topic;
-    uint64_t refill_ms = rk_tenant_refill_ms(tenant, machine->time_ms);
-    if (refill_ms == 0) {
-        enum rk_status status = tenant_remove(machine, tenant);
-        return status == RK_OK ? rk_flow_release(machine, topic) : status;
+    const struct rk_rate rate = rk_tenant_limits(tenant).rate;
+    uint64_t now = machine->time_ms, full_at = rk_bucket_full_at(&tenant->bucket);
+    bool is_full = machine->version >= RK_CONTROLS_VERSION
+                       ? full_at <= now
+                       : rate.max == 0 || rk_bucket_is_full(&tenant->bucket, rate, now);
+    /* Waiting at least a second saves a busy tenant log entries. */
+    if (!is_full) return keep_until(machine, &tenant->object, later(full_at, now + 1000));
+    enum rk_status status = tenant_remove(machine, tenant);
+    return status == RK_OK ? rk_flow_release(machine, topic) : status;
+}
+
+enum rk_status rk_flow_fill_bucket(struct rk_machine *machine, struct rk_topic *topic,
+                                   const struct rk_slice *name, struct rk_bucket bucket)
+{
+    enum rk_status status = rk_flow_ensure(machine, topic);
+    if (status != RK_OK) return status;
+    struct rk_flow *flow = topic->flow;
+    if (name == NULL) {
+        flow->bucket = bucket;
+        rk_timer_start_at(machine, &flow->object, machine->time_ms); /* see rk_flow_due */
+        return RK_OK;
     }
-    if (rk_timer_is_armed(&tenant->object)) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &tenant->object);
-    /* A bucket fills within a second. Waiting that long saves a busy tenant log entries. */
-    if (status == RK_OK)
-        rk_timer_start_at(machine, &tenant->object, machine->time_ms + 1000);
-    return status;
+    struct rk_tenant *tenant = rk_tenant_find(topic, *name);
+    if (tenant == NULL) status = tenant_create(&tenant, machine, flow, *name);
+    if (status != RK_OK) return status;
+    tenant->bucket = bucket;
+    status = rk_tenant_reconsider(machine, tenant);
+    return status == RK_OK ? rk_tenant_release(machine, tenant) : status;
 }
 
 /* --- records */
@@ -227,6 +291,22 @@ static void bucket_decode(struct rk_bucket *out, struct rk_reader *body)
     out->at_ms = rk_read_varint(body);
 }
 
+/* The rest of a bucket, which ends a record since machine version 25. */
+static void period_encode(struct rk_buf *out, const struct rk_bucket *bucket)
+{
+    if (bucket->period_ms == 0) return;
+    rk_buf_varint(out, bucket->period_ms);
+    rk_buf_varint(out, bucket->fill_ms);
+}
+
+static enum rk_status period_decode(struct rk_bucket *out, struct rk_reader *body)
+{
+    if (rk_reader_left(body) == 0) return RK_OK;
+    out->period_ms = rk_record_u32(body);
+    out->fill_ms = rk_record_u32(body);
+    return out->period_ms != 0 && rk_period_is_valid(out->period_ms) ? RK_OK : RK_EPROTO;
+}
+
 static void flow_encode(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
 {
@@ -239,6 +319,13 @@ static void flow_encode(const struct rk_machine *machine, const struct rk_object
     rk_buf_varint(out, flow->topic->settings.tenant_rate_max);
     rk_buf_varint(out, flow->turn);
     bucket_encode(out, &flow->bucket);
+    const struct rk_topic_settings *settings = &flow->topic->settings;
+    if ((settings->rate_period_ms | settings->tenant_rate_period_ms |
+         flow->bucket.period_ms) == 0)
+        return;
+    rk_buf_varint(out, settings->rate_period_ms);
+    rk_buf_varint(out, settings->tenant_rate_period_ms);
+    period_encode(out, &flow->bucket);
 }
 
 static enum rk_status flow_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -257,7 +344,13 @@ static enum rk_status flow_restore(struct rk_machine *machine, struct rk_reader 
     flow->turn = rk_read_varint(body);
     bucket_decode(&flow->bucket, body);
     *out = &flow->object;
-    return RK_OK;
+    if (rk_reader_left(body) == 0) return RK_OK;
+    topic->settings.rate_period_ms = rk_read_varint(body); /* since machine version 25 */
+    topic->settings.tenant_rate_period_ms = rk_read_varint(body);
+    if (!rk_period_is_valid(topic->settings.rate_period_ms) ||
+        !rk_period_is_valid(topic->settings.tenant_rate_period_ms))
+        return RK_EPROTO;
+    return period_decode(&flow->bucket, body);
 }
 
 static void tenant_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -271,6 +364,7 @@ static void tenant_encode(const struct rk_machine *machine, const struct rk_obje
         rk_buf_varint(out, tenant->turns[i]);
     bucket_encode(out, &tenant->bucket);
     rk_buf_u8(out, tenant->is_throttled);
+    period_encode(out, &tenant->bucket);
 }
 
 static enum rk_status tenant_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -288,7 +382,7 @@ static enum rk_status tenant_restore(struct rk_machine *machine, struct rk_reade
     bucket_decode(&tenant->bucket, body);
     tenant->is_throttled = rk_record_flags(body, 1) != 0;
     *out = &tenant->object;
-    return RK_OK;
+    return period_decode(&tenant->bucket, body);
 }
 
 const struct rk_object_class rk_flow_classes[] = {

@@ -48,15 +48,20 @@ end
 
 -- Adds the deliveries that fit to the response, and returns their number and the arguments of ZADD
 -- for `:order` and of HSET for `:state`. nil unless all are simple and have never been delivered.
-local function deliveries_add(response, base, s, ids, bytes_max, has_details)
+local function deliveries_add(response, base, s, ids, bytes_max, flags)
     local known, count = nil, #ids
+    local has_details = flags:find(RK_TAKE_DETAILS, 1, true)
+    local has_time = has_details or flags:find(RK_TAKE_FAILURES, 1, true)
+    if s[RK_SUMMARY_IS_FINAL] == '' then
+        s[RK_SUMMARY_IS_FINAL] = call('HGET', base .. ':info', 'deliveries_max') == '1' and '1' or '0'
+    end
     if s[RK_SUMMARY_HAS_STATES] == 1 then known, count = states_read(base, ids, bytes_max) end
     local bytes, costs, orders, states = 0, 0, nil, nil
     for i, body in ipairs(call('HMGET', base .. ':msg', unpack(ids, 1, count))) do
         local id, state = ids[i], known and known[i]
         local at, number, order, cost, size, priority, expires_at, lead = header_read(body or '')
         if state then number, order, cost, size, priority, expires_at, lead = unpack(state) end
-        if state == false or not number or (has_details and number < 2 ^ 34) then -- see CLOCK_MIN
+        if state == false or not number or (has_time and number < 2 ^ 34) then -- see CLOCK_MIN
             return nil
         end
         bytes, costs = bytes + size, costs + cost
@@ -71,9 +76,12 @@ local function deliveries_add(response, base, s, ids, bytes_max, has_details)
                 expires_at, 1, cost, size) .. (has_details and '\0\0\0' .. '0 ' .. text(now) or ''))
         end
         if at then body = body:sub(at) end
-        response[RK_TAKEN_END + i] = not has_details and {id, 1, priority, '', body} or
-            {id, 1, priority, '', body, '', 'F', math.min(number - lead + 1577836800000, now), 0,
-                now, 1}
+        local published = has_time and math.min(number - lead + 1577836800000, now) or 0
+        local first_at, deliveries = has_details and now or 0, has_details and 1 or 0
+        response[RK_TAKEN_END + i] = s[RK_SUMMARY_IS_FINAL] == '1' and
+            {id, 1, priority, '', body, '', 'F', published, 0, first_at, deliveries, 0, 1, 0} or
+            has_details and {id, 1, priority, '', body, '', 'F', published, 0, now, 1} or
+            has_time and {id, 1, priority, '', body, '', 'F', published} or {id, 1, priority, '', body}
     end
     return count, orders, states
 end
@@ -98,11 +106,12 @@ local function delivery_announce(a, base, waiters, until_ms, is_last)
     if is_urgent and until_ms < due_at then notify(a[RK_ARG_CHANNEL], base) end
 end
 
-return function(a, last, base, s, waiters)
+return function(a, last, base, s, waiters, is_waited)
     local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
     local visibility_ms = tonumber(a[RK_CONSUME_VISIBILITY_MS]) or s[RK_SUMMARY_VISIBILITY_MS]
     if s[RK_SUMMARY_IS_PAUSED] == 1 or visibility_ms == 0 or a[RK_ARG_GRACE_MS] ~= '' or
-        flags:find(RK_FLAGS_BUT(RK_TAKE_GROUP_BATCH, RK_TAKE_DETAILS, RK_TAKE_KEYED)) or
+        flags:find(RK_FLAGS_BUT(RK_TAKE_GROUP_BATCH, RK_TAKE_DETAILS, RK_TAKE_FAILURES,
+            RK_TAKE_KEYED)) or
         not RK_ONLY(a, 0, 'CONSUME', 'MAX VISIBILITY_MS BYTES CONSUMER AWAIT_MS FLAGS NODE') then
         return nil
     end
@@ -127,7 +136,7 @@ return function(a, last, base, s, waiters)
     if not ids then return nil end
     local response, until_ms = {RK_OK, now_us, 0, 0, -1, 0}, now + visibility_ms
     local count, orders, states = deliveries_add(response, base, s, ids, a[RK_CONSUME_BYTES] + 0,
-        flags:find(RK_TAKE_DETAILS, 1, true))
+        flags)
     if not count then
         if wanted == 1 then call('LPUSH', lists[1], ids[1]) end
         return nil
@@ -142,6 +151,7 @@ return function(a, last, base, s, waiters)
     end
     if waiters then delivery_announce(a, base, waiters, until_ms, count == poppable) end
     hand_out(a, last, base, ids, until_ms)
+    if is_waited == '2' then ended_announce(a, 'pending', ids) end
     if orders then call('ZADD', base .. ':order', unpack(orders)) end
     if states then
         call('HSET', base .. ':state', unpack(states))

@@ -9,7 +9,8 @@ local SUMMARY = '<dddddddddddddddBBBBBBc0Bc0'
 -- nil if the topic has no fast path for the request. Only publishes have one if it keeps jobs.
 local function summary_make(a, base)
     local info = base .. ':info'
-    local extended, keep, jobs = unpack(call('HMGET', info, 'extended', 'keep_ms', 'jobs'))
+    local extended, keep, jobs, deliveries_max =
+        unpack(call('HMGET', info, 'extended', 'keep_ms', 'jobs', 'deliveries_max'))
     local has_jobs = (keep or '0') ~= '0' or (jobs or '0') ~= '0'
     if extended or (has_jobs and a[RK_ARG_OP] ~= 'publish') then return nil end
     local s = call('HMGET', info, 'last', 'order', 'count', 'bytes', 'poppable', 'published',
@@ -23,6 +24,7 @@ local function summary_make(a, base)
     s[RK_SUMMARY_IS_PROBED], s[RK_SUMMARY_HAS_STATES] = 0, 1
     s[RK_SUMMARY_TOP] = (levels or '0'):byte() - 48
     s[RK_SUMMARY_HISTORY], s[RK_SUMMARY_LEVELS] = history or '', levels or '0'
+    s[RK_SUMMARY_IS_FINAL] = deliveries_max == '1' and '1' or '0'
     return s
 end
 
@@ -38,6 +40,7 @@ local function summary_save(base, s)
         return
     end
     local history, levels, at = s[RK_SUMMARY_HISTORY], s[RK_SUMMARY_LEVELS], RK_SUMMARY_HISTORY
+    local is_final = s[RK_SUMMARY_IS_FINAL]
     s[at], s[at + 1], s[at + 2], s[at + 3] = #history, history, #levels, levels
-    call('SET', base .. ':summary', struct.pack(SUMMARY, unpack(s)))
+    call('SET', base .. ':summary', struct.pack(SUMMARY, unpack(s)) .. is_final)
 end

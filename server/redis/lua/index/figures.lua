@@ -8,7 +8,8 @@
 -- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
 -- and unrouted messages follow in both, unless they are 0. The bytes of finished jobs follow those
 -- in a line, unless they are 0 too. The open and the running job sets follow in both, and
--- a line ends with the bytes of all sets, of the spare ones and of the shrunk ones.
+-- a line goes on with the bytes of all sets, of the spare ones and of the shrunk ones. Plans and
+-- pauses are last in both.
 -- ARGV: note and pairs of name and line, which may start with the topic's number and a colon;
 -- top and how many; find, prefix, after and how many; jobs
 -- or sets, and how many, whose response is SIZES in replies.def.

@@ -18,6 +18,7 @@ local function is_limited(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_MAXMEMORY
 
 -- Tells the nodes that jobs have ended: the byte 1, and then how and their IDs between spaces. A
 -- purge sends the byte 2 and the topic's name instead. `revoked` is removed after a delivery.
+-- `pending` jobs have only changed, which is reported while `:waited` is '2'.
 local function ended_announce(a, how, ids)
     notify(a[RK_ARG_CHANNEL], '\1' .. how .. ' ' .. table.concat(ids, ' '))
 end

@@ -13,6 +13,30 @@ if ARGV[RK_ARG_OP] == 'topic' then
         unpack(call('HGETALL', topic.base .. ':info'))}
 end
 
+-- These two are paged by rank.
+local function names_of(key)
+    return ipairs(call('ZRANGE', key, ARGV[RK_EXPORT_AFTER], ARGV[RK_EXPORT_AFTER] + PAGE - 1))
+end
+
+if ARGV[RK_ARG_OP] == 'controls' then
+    local page = {}
+    for i, name in names_of(topic.base .. ':controls:names') do
+        page[i] = controls().show(topic, name)
+    end
+    return page
+end
+
+if ARGV[RK_ARG_OP] == 'buckets' then
+    local page = {}
+    for i, name in names_of(topic.base .. ':tenants:used') do
+        local bucket = tenant_bucket(topic, name)
+        page[i] = {[RK_BUCKET_OUT_TENANT] = name, [RK_BUCKET_OUT_USED] = bucket.used,
+            [RK_BUCKET_OUT_AT] = bucket.at, [RK_BUCKET_OUT_PERIOD_MS] = bucket.period,
+            [RK_BUCKET_OUT_FILL_MS] = bucket.fill}
+    end
+    return page
+end
+
 local function step_show(number, name)
     local stored = call('HGET', topic.base .. ':sets:steps', number .. name)
     local step = stored and cmsgpack.unpack(stored)
@@ -22,7 +46,7 @@ local function step_show(number, name)
         [RK_MSG_DELAY_MS] = step.delay_ms, [RK_MSG_DELIVER_AT] = step.deliver_at,
         [RK_MSG_TTL_MS] = step.ttl_ms, [RK_MSG_PUBLISH_ID] = step.publish_id,
         [RK_MSG_SCOPE] = step.scope + 0, [RK_MSG_UNIQUE] = step.unique,
-        [RK_MSG_TENANT] = step.tenant, [RK_FOLLOW_UP_TOPIC] = step.topic,
+        [RK_MSG_TENANT] = step.tenant, [RK_MSG_DEBOUNCE] = '', [RK_FOLLOW_UP_TOPIC] = step.topic,
     } or {}
 end
 

@@ -13,6 +13,22 @@ function import.topic(topic)
     settings_apply(topic, settings_in({}, RK_MADE_END)) -- and counters
 end
 
+function import.control(topic)
+    controls().set(topic, ARGV[RK_SAVED_CONTROL_NAME], {
+        in_flight_max = ARGV[RK_SAVED_CONTROL_IN_FLIGHT_MAX] + 0,
+        max = ARGV[RK_SAVED_CONTROL_RATE_MAX] + 0, period = ARGV[RK_SAVED_CONTROL_PERIOD_MS] + 0,
+        paused = ARGV[RK_SAVED_CONTROL_PAUSED] + 0, resume_at = ARGV[RK_SAVED_CONTROL_RESUME_AT] + 0,
+    })
+end
+
+function import.bucket(topic)
+    local bucket = {used = ARGV[RK_SAVED_BUCKET_USED] + 0, at = ARGV[RK_SAVED_BUCKET_AT] + 0,
+        period = ARGV[RK_SAVED_BUCKET_PERIOD_MS] + 0, fill = ARGV[RK_SAVED_BUCKET_FILL_MS] + 0}
+    extend(topic)
+    if ARGV[RK_SAVED_BUCKET_IS_TENANT] == '0' then return topic_bucket_save(topic, bucket) end
+    tenant_bucket_save(topic, ARGV[RK_SAVED_BUCKET_TENANT], bucket, 0)
+end
+
 -- A task settles the set once a node runs, which is after its messages have arrived.
 function import.jobset(topic)
     local sets = jobsets()

@@ -1,8 +1,10 @@
--- configure, pause, resume, purge, drop, and what nodes do by themselves: number (a topic was
--- listed) and tasks (see queue_tasks.lua).
+-- configure, plan, pause, resume, remove, delete by key, purge, drop, and what nodes do by
+-- themselves: number (a topic was listed) and tasks (see queue_tasks.lua).
 --- @include "topic/queue_answers.lua"
 --- @include "topic/queue_end.lua"
+--- @include "topic/queue_selection.lua"
 --- @include "topic/queue_settings.lua"
+--- @include "topic/queue_unique.lua"
 local JOBS_DROP_BATCH = 1000 -- keys in one UNLINK
 
 local function unknown() return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
@@ -38,8 +40,54 @@ end
 function admin.pause(topic)
     local answer = ensure(topic)
     if answer then return answer end
-    set(topic, 'paused', 1)
+    local name, for_ms = ARGV[RK_ADMIN_SELECTOR], tonumber(ARGV[RK_ADMIN_FOR_MS])
+    local old, resume_at = controls().get(topic, name), for_ms and now + for_ms or 0
+    if old.paused == 0 or resume_at == 0 or old.resume_at ~= 0 and old.resume_at < resume_at then
+        controls().set(topic, name, {paused = 1, resume_at = resume_at})
+    end
     return answer_of(0)
+end
+
+function admin.plan(topic)
+    if topic.is_absent and #ARGV == RK_ADMIN_END then return answer_of(0) end
+    local answer = ensure(topic)
+    if answer then return answer end
+    local plan = settings_in({in_flight_max = 0, rate_max = 0, rate_period_ms = 0}, RK_ADMIN_END)
+    controls().set(topic, ARGV[RK_ADMIN_SELECTOR],
+        {in_flight_max = plan.in_flight_max, max = plan.rate_max, period = plan.rate_period_ms})
+    return answer_of(0)
+end
+
+function admin.remove(topic)
+    local REMOVAL_LOOKS = 8 -- what a removal costs, so that Redis serves others in between
+    if not topic.is_absent and ARGV[RK_ADMIN_DEAD] == '1' and not topic.is_dead then
+        topic = topic_dead(topic)
+    end
+    assert(ARGV[RK_ADMIN_SELECTOR] ~= '')
+    local count, selection = 0, selection_begin(ARGV[RK_ADMIN_SELECTOR], ARGV[RK_ADMIN_STATE],
+        ARGV[RK_ADMIN_POSITION], not topic.is_absent and topic)
+    selection_walk(selection, 1, topic, function(m)
+        if count == ARGV[RK_ADMIN_LIMIT] + 0 then return false end
+        message_delete(topic, m)
+        count = count + 1
+        return REMOVAL_LOOKS
+    end)
+    return answer_of(count, selection_position(selection))
+end
+
+-- A debounced job that the holder of the key waits for goes too.
+function admin.delete(topic)
+    local id = not topic.is_absent and unique_find(topic, ARGV[RK_ADMIN_KEY])
+    local m = id and message_load(topic, id)
+    if not m then return refuse(RK_EGONE, 'unique_key', 'no message holds that key') end
+    local first = is_debounced(m) and message_load(topic, group_head(topic, m.group))
+    if first and first.id ~= id and is_debounced(first) and (first.tenant or '') == (m.tenant or '')
+    then
+        message_delete(topic, first)
+        m = message_load(topic, id)
+    end
+    message_delete(topic, m)
+    return answer_of(1)
 end
 
 -- Only the embedded engine has segment files, in which messages can be lost.
@@ -49,8 +97,7 @@ end
 
 function admin.resume(topic)
     if topic.is_absent then return unknown() end
-    set(topic, 'paused', 0)
-    topic.wakes = true
+    controls().set(topic, ARGV[RK_ADMIN_SELECTOR], {paused = 0, resume_at = 0})
     return answer_of(0)
 end
 
@@ -138,6 +185,13 @@ local function sets_drop(topic)
     topic.jobsets, topic.loaded_sets, topic.is_waited = nil, {}, true -- waits for sets must hear
 end
 
+local function limits_drop(topic)
+    controls().drop(topic)
+    topic_bucket_save(topic, {used = 0, at = 0, period = 0, fill = 0})
+    call('UNLINK', topic.base .. ':tenants:used', topic.base .. ':rate:',
+        unpack(buckets_of(topic, 'rate')))
+end
+
 -- Empties and resets the topic, which then ends unless something still needs it.
 function admin.drop(topic)
     if topic.is_absent then return answer_of(0) end
@@ -147,6 +201,7 @@ function admin.drop(topic)
         count = count + empty(one)
         if not one.is_absent then
             set_usual(one)
+            if one.is_extended then limits_drop(one) end
             settings_apply(one, {RK_LATER_DEFAULTS})
             set(one, 'dropped', one.last) -- see window_find
             drop_reclaim_begin(one)
@@ -169,11 +224,24 @@ function admin.tasks(topic)
     return answer_of(0)
 end
 
+-- Whether a full Redis rejects the request. What has a control or messages can always be limited.
+local function grows()
+    local operation, name = ARGV[RK_ARG_OP], ARGV[RK_ADMIN_SELECTOR]
+    local adds_control = operation == 'pause' and name ~= '' or
+        operation == 'plan' and #ARGV > RK_ADMIN_END
+    if operation ~= 'configure' and not adds_control then return false end
+    local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
+    if not adds_control then return topic.is_absent end
+    local tenant = name:match('^tenant:(.*)')
+    return call('HEXISTS', topic.base .. ':controls', name) == 0 and
+        not (tenant and topic.tenants and topic.tenants.find(topic, tenant)) and
+        not (not tenant and group_head(topic, name:match('^group:(.*)')))
+end
+
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(ARGV[RK_ARG_OP] == 'configure' and
-        topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1').is_absent)
+    begin(grows())
     answer = admin[ARGV[RK_ARG_OP]](topic_begin())
     if answer[RK_REPLY_STATUS] > RK_OK then return forget(answer) end
     return remember(answer)

@@ -35,6 +35,7 @@ local function run_fast(a, last, operation)
     prefetched = found
     local s = found[1] and {struct.unpack(SUMMARY, found[1])} or summary_make(a, base)
     if not s then return nil end
+    if found[1] then s[RK_SUMMARY_IS_FINAL] = found[1]:sub(s[RK_SUMMARY_IS_FINAL]) end
     if s[RK_SUMMARY_DUE_AT] <= now then s[RK_SUMMARY_DUE_AT] = first_timer(base) end
     if s[RK_SUMMARY_DUE_AT] <= now then return nil end
     local known, records

@@ -5,11 +5,14 @@
 --- @include "topic/queue_unreceived.lua"
 local flags = ARGV[RK_CONSUME_FLAGS] or ''
 local is_group_batch, has_details = flags:find(RK_TAKE_GROUP_BATCH), flags:find(RK_TAKE_DETAILS)
+local has_failures = flags:find(RK_TAKE_FAILURES)
 -- Of each delivery: the message id alone, or id, attempt and home unless those are 1 and ''.
 local names = ARGV[RK_ARG_CLIENT] ~= '' and {}
 
 local function due_in(topic, rate_wait_ms)
     local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
+    local resume_at = topic.controls_due or 0
+    if resume_at ~= 0 then least = math.min(least or resume_at, resume_at) end
     if topic.is_dead then bases[2] = topic.base:sub(1, -6) end
     for _, base in ipairs(bases) do
         local first = call('ZRANGE', base .. ':due', '0', '0', 'WITHSCORES')[2]
@@ -22,16 +25,16 @@ end
 local function job_taken(topic, m, consumer)
     local OVERDRAWN_JOBS_MAX = 64
     local job, home = job_of(topic, m), job_home(topic, m)
-    if not job then
+    if not job or not job.keep_ms then
         if topic.keep_ms == 0 or topic.is_dead then return end
         -- With reserves, Redis is overdrawn only by data that has none, such as these records.
         if has_reserves(ARGV) and is_overdrawn() and
             call('ZCARD', home.base .. ':jobs') >= OVERDRAWN_JOBS_MAX then
             return
         end
-        if home.jobs == 0 then set(home, 'jobs', 1) end
-        call('ZADD', home.base .. ':jobs', now_text, m.id)
-        job = {topic = topic.name, published = text(published_ms(home, m))}
+        job_begin(topic, m)
+        job = {topic = topic.name, published = text(published_ms(home, m)),
+            progress = job and job.progress}
     end
     job.attempts, job.taken, job.consumer = text(m.attempt), now_text, consumer
     if topic.keep_ms ~= 0 then job.keep_ms = text(topic.keep_ms) end
@@ -41,16 +44,18 @@ end
 local function delivery_show(topic, m)
     local body = body_load(topic, m)
     local has_times = has_details and m.first_at
-    local is_last = m.timeouts and is_worn_out(topic, m)
-    local is_alone = is_suspect(topic, m)
-    if not has_times and not is_alone and m.failures == 0 then
-        return {m.id, m.attempt, m.priority, m.group, body, m.tenant}
-    end
-    local line = {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
-        has_times and published_before(topic, m) or 0, 0, has_times and m.first_at or 0,
-        has_times and m.deliveries or 0}
-    if is_alone or m.failures ~= 0 then
-        line[RK_LINE_ALONE], line[RK_LINE_LAST_ATTEMPT] = is_alone and 1 or 0, is_last and 1 or 0
+    local is_final, is_alone = is_worn_out(topic, m), is_suspect(topic, m)
+    local line = {m.id, m.attempt, m.priority, m.group, body, m.tenant}
+    local has_more = has_times or is_final or is_alone or m.failures ~= 0
+    if not has_more and not has_failures then return line end
+    line[RK_LINE_TENANT], line[RK_LINE_STATE] = m.tenant or '', m.state
+    line[RK_LINE_PUBLISHED_AT] = has_times and published_before(topic, m) or
+        has_failures and published_ms(job_home(topic, m), m) or 0
+    if not has_more then return line end
+    line[RK_LINE_DUE_AT], line[RK_LINE_FIRST_AT] = 0, has_times and m.first_at or 0
+    line[RK_LINE_DELIVERIES] = has_times and m.deliveries or 0
+    if is_final or is_alone or m.failures ~= 0 then
+        line[RK_LINE_ALONE], line[RK_LINE_IS_FINAL] = is_alone and 1 or 0, is_final and 1 or 0
         line[RK_LINE_FAILURES] = m.failures
     end
     return line
@@ -85,6 +90,7 @@ local function hand_out(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id, format('attempt=%.0f until=%.0f consumer=', m.attempt,
         now + visibility_ms) .. consumer)
     message_save(topic, m)
+    job_changed(topic, m)
     if names then
         names[#names + 1] = m.attempt == 1 and m.home == '' and m.id or {m.id, m.attempt, m.home}
     end
@@ -117,11 +123,14 @@ end
 
 -- core/state/queues/operations/queues_deliver.c has the same function.
 local function next_in_group(topic, m)
-    if m.group == '' or (topic.tenants and topic.tenants.has_limits(topic)) then return nil end
+    if m.group == '' or m.group:byte() == 0 or topic.tenants and topic.tenants.has_limits(topic) then
+        return nil
+    end
     local id = group_head(topic, m.group, group_member(m))
     local after = id and message_load(topic, id)
     return after and after.state == 'R' and (after.expires_at == 0 or now < after.expires_at) and
-        after
+        ((topic.controls_bytes or 0) == 0 or
+            call('HEXISTS', topic.base .. ':controls', 'tenant:' .. (after.tenant or '')) == 0) and after
 end
 
 -- Removes the expired packed messages and the stale entries at the head of a list. Neither has a

@@ -1,5 +1,6 @@
 -- queue.publish: all messages or none. The response has their IDs, then the index of each
--- duplicate, and with keys the set's `added`.
+-- duplicate, and with keys the set's `added`. For a replacement, it has the index plus the number
+-- of messages.
 --- @include "topic/queue_enter.lua"
 --- @include "jobsets/join.lua"
 local function publish(topic)
@@ -29,9 +30,11 @@ local function publish(topic)
     prepare(topic)
     local out, size = {}, #inputs
     for i, input in ipairs(inputs) do
-        local id, is_duplicate = publish_one(topic, input)
+        local id, is_duplicate, has_replaced = publish_one(topic, input)
         out[i] = id
-        if is_duplicate then out[size + 1], size = i - 1, size + 1 end
+        if is_duplicate or has_replaced then
+            out[size + 1], size = i - 1 + (has_replaced and #inputs or 0), size + 1
+        end
     end
     if topic.routed then outboxes().flush(topic) end
     local added = joined and joined()

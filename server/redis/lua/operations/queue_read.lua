@@ -1,9 +1,11 @@
--- queue.info, queue.job, queue.finished, queue.peek, queue.tenants, usage, message_usage, numbers
+-- queue.info, queue.job, queue.finished, queue.peek, the overviews, usage, message_usage, numbers
 -- (info for the node that checks the topic) and await (a node wants to be notified of messages).
 -- Beside what became due or is reclaimed nothing changes.
 --- @include "topic/queue_answers.lua"
 --- @include "topic/queue_end.lua"
 --- @include "topic/queue_order.lua"
+--- @include "topic/queue_overview.lua"
+--- @include "topic/queue_unique.lua"
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
 -- came back, then the first of each place that is as it was published.
@@ -11,15 +13,19 @@ local function waits_since(topic)
     local LOOKS = 16 -- for the oldest, in each place
     if topic.poppable == 0 then return 0 end
     local since, least = topic.base .. ':since', now
-    for _ = 1, LOOKS do
-        local first = call('ZRANGE', since, 0, 0, 'WITHSCORES')
-        local m = first[1] and message_load(topic, first[1])
-        if m and m.place ~= '-' then least = math.min(least, first[2]) end
-        if m and m.place ~= '-' or not first[1] then break end
-        -- Handed out by a node of an earlier version.
-        begin()
-        call('ZREM', since, first[1])
+    local oldest = call('ZRANGE', since, 0, LOOKS - 1, 'WITHSCORES')
+    for i = 1, #oldest, 2 do
+        local m = message_load(topic, oldest[i])
+        if not m or m.place == '-' then -- handed out by a node of an earlier version
+            begin()
+            call('ZREM', since, oldest[i])
+        elseif not is_tenant_paused(topic, m) then
+            least = math.min(least, oldest[i + 1])
+            break
+        end
     end
+    local next_one = (topic.pauses or 0) ~= 0 and topic.tenants and topic.tenants.upcoming(topic)
+    if next_one then least = math.min(least, call('ZSCORE', since, next_one) or now) end
     local function look(ids)
         for _, id in ipairs(ids) do
             local m = message_load(topic, id)
@@ -112,7 +118,8 @@ local function info(topic)
     out[RK_INFO_SETS_BYTES] = topic.sets_bytes or 0
     out[RK_INFO_SETS_CAPACITY] = topic.sets_capacity or 0
     out[RK_INFO_SPARE_BYTES], out[RK_INFO_SHRUNK_BYTES] = sets_held(topic)
-    out[RK_INFO_NUMBER] = topic.number
+    out[RK_INFO_NUMBER], out[RK_INFO_RESUME_AT] = topic.number, topic.resume_at or 0
+    out[RK_INFO_PLANS], out[RK_INFO_PAUSES] = topic.plans or 0, topic.pauses or 0
     out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
     for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
     return out
@@ -148,6 +155,24 @@ local function page_ids(topic, from, limit, state)
     return ids, #ids ~= all and #messages_after(topic, from, 1) > 0 and last_id
 end
 
+-- from: the order of the message that `after` names, or else 0.
+local function peek_selected(topic, from)
+    local selection = selection_begin(ARGV[RK_PEEK_SELECTOR], ARGV[RK_PEEK_STATE], ARGV[RK_PEEK_AFTER],
+        topic)
+    local out, bytes_max, bytes, cost = {}, ARGV[RK_PEEK_BYTES] + 0, 0, 0
+    selection[1].after = math.max(selection[1].after, from)
+    selection_walk(selection, 1, topic, function(m)
+        bytes, cost = bytes + m.size, cost + m.cost
+        if #out == ARGV[RK_PEEK_LIMIT] + 0 or out[1] and (bytes > bytes_max or cost > 4 * bytes_max)
+        then
+            return false
+        end
+        out[#out + 1] = show(topic, m)
+        return 1
+    end)
+    return answer_of(selection_position(selection), unpack(out))
+end
+
 -- The answer goes on with the id after which the next page begins or '', and the messages.
 local function peek(topic)
     if ARGV[RK_PEEK_ID] ~= '' then
@@ -157,12 +182,13 @@ local function peek(topic)
         end
         return answer_of('', show(topic, m))
     end
-    local from = 0
-    if ARGV[RK_PEEK_AFTER] ~= '' then
+    local from, has_selector = 0, ARGV[RK_PEEK_SELECTOR] ~= ''
+    if ARGV[RK_PEEK_AFTER] ~= '' and not (has_selector and ARGV[RK_PEEK_AFTER]:find('^s%d+%.')) then
         local m = message_load(topic, ARGV[RK_PEEK_AFTER])
         if not m then return refuse(RK_EGONE, 'after', 'that message is gone') end
         from = m.order
     end
+    if has_selector then return peek_selected(topic, from) end
     local limit, bytes_max, bytes = ARGV[RK_PEEK_LIMIT] + 0, ARGV[RK_PEEK_BYTES] + 0, 0
     local ids, after = page_ids(topic, from, limit, ARGV[RK_PEEK_STATE])
     local out = {}
@@ -177,27 +203,6 @@ local function peek(topic)
         out[i] = show(topic, m)
     end
     return answer_of(after or '', unpack(out))
-end
-
--- The answer goes on with the number of tenants, and a line for each of the largest.
-local function tenants_show(topic)
-    if topic.tenants then topic.tenants.save(topic) end
-    local count, tenants = math.min(topic.count, 1), {}
-    if topic.tenants then
-        count, tenants = topic.tenants.largest(topic, ARGV[RK_TENANTS_LIMIT] + 0)
-    elseif count > 0 then
-        tenants[1] = {name = '', count = topic.count, delayed = topic.delayed, bytes = topic.bytes,
-            in_flight = call('HLEN', topic.flight)}
-    end
-    local answer = answer_of(count)
-    for i, one in ipairs(tenants) do
-        answer[RK_RESULT_END + i] = {
-            [RK_TENANT_OUT_NAME] = one.name, [RK_TENANT_OUT_BYTES] = one.bytes,
-            [RK_TENANT_OUT_READY] = one.count - one.delayed - one.in_flight,
-            [RK_TENANT_OUT_DELAYED] = one.delayed, [RK_TENANT_OUT_IN_FLIGHT] = one.in_flight,
-        }
-    end
-    return answer
 end
 
 local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'consumer', 'taken',
@@ -220,39 +225,43 @@ local function job_now(home, topic, m, job)
     local states = {R = topic.is_dead and 'dead' or 'ready', D = 'delayed', F = 'in_flight'}
     -- Handed out since by a node of 0.1.0, which did not say to whom.
     if m.attempt ~= job.attempts then job.consumer, job.taken = '', 0 end
-    job.topic, job.state, job.reason = topic.name, states[m.state], ''
+    job.topic, job.state = topic.name, states[m.state]
     job.attempts, job.failures, job.published = m.attempt, m.failures, published_ms(home, m)
-    local _, headers = body_parts(body_load(topic, m))
-    for _, header in ipairs(headers) do
-        if header.name == REASON then job.reason = header.value end
-    end
+    job.reason = header_of(body_load(topic, m), REASON) or ''
 end
 
--- Has the endings in this topic announced, until well after the wait polls again. A Redis that
--- rejects writes still serves the read.
-local function wait_note(topic)
+-- Has the endings in this topic announced, or with the level '2' all changes, until well after the
+-- wait polls again. A Redis that rejects writes still serves the read.
+local function wait_note(topic, level)
     local WAITED_MS, RENEW_MS, key = 120000, 90000, topic.base .. ':waited'
-    if topic.is_waited and call('PTTL', key) > RENEW_MS then return end
-    if pcall(begin) then call('SET', key, '1', 'PX', WAITED_MS) end
+    if topic.is_waited == '2' then level = '2' end
+    if topic.is_waited == level and call('PTTL', key) > RENEW_MS then return end
+    if pcall(begin) then call('SET', key, level, 'PX', WAITED_MS) end
 end
 
-local function job_show(home, id)
+local function job_show(home, id, key)
     local topic, m
-    if not home.is_absent then topic, m = find(home, id) end
-    local job = home.jobs ~= 0 and job_read(home, id)
-    if not job and not m then
+    if key ~= '' then
+        id = not home.is_absent and unique_find(home, key)
+        m = id and message_load(home, id)
+        if m then home = job_home(home, m) end
+    end
+    if id and not home.is_absent then topic, m = find(home, id) end
+    local job = id and home.jobs ~= 0 and job_read(home, id)
+    if not m and (not job or job.keep_ms + job.ended == 0) then
+        if key ~= '' then return refuse(RK_ENOENT, 'unique_key', 'no job holds that key') end
         return refuse(RK_ENOENT, 'id', 'there is no such job, or it is not kept any more')
     end
     job = job or {consumer = '', taken = 0, ended = 0, progress = '', result = '', tries = ''}
     if m then job_now(home, topic, m, job) end
-    if m and ARGV[RK_LOOKUP_IS_WAIT] == '1' then wait_note(topic) end
+    if m and ARGV[RK_LOOKUP_WAIT] ~= '0' then wait_note(topic, ARGV[RK_LOOKUP_WAIT]) end
     local answer = answer_with({
         [RK_JOB_OUT_TOPIC] = job.topic, [RK_JOB_OUT_STATE] = job.state,
         [RK_JOB_OUT_ATTEMPTS] = job.attempts, [RK_JOB_OUT_FAILURES] = job.failures,
         [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
         [RK_JOB_OUT_CONSUMER] = job.consumer, [RK_JOB_OUT_TAKEN] = job.taken,
         [RK_JOB_OUT_ENDED] = job.ended, [RK_JOB_OUT_PROGRESS] = job.progress,
-        [RK_JOB_OUT_RESULT] = job.result,
+        [RK_JOB_OUT_RESULT] = job.result, [RK_JOB_OUT_ID] = key ~= '' and id or '',
     })
     for i, try in ipairs(job.tries ~= '' and cmsgpack.unpack(job.tries) or {}) do
         answer[RK_JOB_OUT_END + i] = try
@@ -278,7 +287,7 @@ local function letter_show(topic, id)
         [RK_JOB_OUT_ATTEMPTS] = job.attempts, [RK_JOB_OUT_FAILURES] = job.failures,
         [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
         [RK_JOB_OUT_CONSUMER] = '', [RK_JOB_OUT_TAKEN] = 0, [RK_JOB_OUT_ENDED] = job.ended,
-        [RK_JOB_OUT_PROGRESS] = '', [RK_JOB_OUT_RESULT] = '', [RK_LETTER_OUT_ID] = m.id,
+        [RK_JOB_OUT_PROGRESS] = '', [RK_JOB_OUT_RESULT] = '', [RK_JOB_OUT_ID] = m.id,
     })
 end
 
@@ -328,11 +337,14 @@ local function usage(topic, prefix)
         end
     end
     local spare_bytes, shrunk_bytes = sets_held(topic)
+    local TENANT_BYTES, bucket_count = 640, buckets_used(topic) -- RK_TENANT_BYTES
+    local control_count = topic.controls_bytes and call('HLEN', topic.base .. ':controls') or 0
     return answer_with({
         [RK_USAGE_SPARE_BYTES] = spare_bytes, [RK_USAGE_SHRUNK_BYTES] = shrunk_bytes,
         [RK_USAGE_MARKER_BYTES] = topic.sets_markers or 0,
-        [RK_USAGE_OBJECTS] = topic.count + objects,
-        [RK_USAGE_BYTES] = topic.bytes + bytes + (topic.sets_bytes or 0),
+        [RK_USAGE_OBJECTS] = topic.count + objects + control_count + bucket_count,
+        [RK_USAGE_BYTES] = topic.bytes + bytes + (topic.sets_bytes or 0) +
+            (topic.controls_bytes or 0) + TENANT_BYTES * bucket_count,
         [RK_USAGE_OUTBOX] = (topic.outbox or 0) - objects,
         [RK_USAGE_OUTBOX_BYTES] = (topic.outbox_bytes or 0) - bytes,
     })
@@ -364,7 +376,7 @@ end
 
 local function main()
     local topic, operation = topic_begin(), ARGV[RK_ARG_OP]
-    if operation == 'job' then return job_show(topic, ARGV[RK_LOOKUP_ID]) end
+    if operation == 'job' then return job_show(topic, ARGV[RK_LOOKUP_ID], ARGV[RK_LOOKUP_KEY]) end
     if operation == 'forwardings' then return forwardings_show(topic, ARGV[RK_LOOKUP_ID]) end
     if operation == 'letter_find' then return letter_show(topic, ARGV[RK_LOOKUP_ID]) end
     if operation == 'finished' then return finished(topic) end
@@ -378,6 +390,8 @@ local function main()
     if operation == 'pass' then return turn_pass(topic) end
     if topic.is_absent then return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
     if operation == 'tenants' then return tenants_show(topic) end
+    if operation == 'controls' then return controls_show(topic) end
+    if operation == 'groups' then return groups_show(topic) end
     if operation ~= 'peek' then return info(topic) end
     if ARGV[RK_PEEK_DEAD] == '1' and not topic.is_dead then topic = topic_dead(topic) end
     if topic.is_absent then return answer_of('') end

@@ -1,6 +1,7 @@
 -- queue.redrive. KEYS 4: the destination if it is in the same slot, else the topic itself;
 -- 5, 6: see is_as_told.
 --- @include "topic/queue_answers.lua"
+--- @include "topic/queue_selection.lua"
 --- @include "topic/queue_unique.lua"
 local to_name, flags = ARGV[RK_MADE_NAME], ARGV[RK_REDRIVE_FLAGS]
 local is_far, has_to = flags:find(RK_MOVE_FAR), flags:find(RK_MOVE_NAMED)
@@ -102,6 +103,29 @@ local function redrive_all(topic, from, to)
     return count + redrive(topic, ':letters', last, limit - count, move_letter)
 end
 
+-- The same with a selector. Also returns the position, and whether a destination is full.
+local function redrive_selected(topic, from, to, has_letters)
+    local MOVE_LOOKS = 8 -- what a move costs, so that Redis serves others in between
+    local move_dead, move_letter = movers(topic, from, to)
+    local count, is_stopped = 0, false
+    local selection = selection_begin(ARGV[RK_REDRIVE_SELECTOR], '', ARGV[RK_REDRIVE_POSITION], from,
+        has_letters and not topic.is_dead and topic)
+    local function visit(m, move_one)
+        if count == ARGV[RK_REDRIVE_LIMIT] + 0 then return false end
+        if m.state == 'F' then return 1 end
+        is_stopped = not move_one(m)
+        if is_stopped then return false end
+        count = count + 1
+        return MOVE_LOOKS
+    end
+    if selection_walk(selection, 1, from, function(m) return visit(m, move_dead) end) then
+        selection_walk(selection, 2, topic, function(m)
+            return (m.source or '') == '' and 1 or visit(m, move_letter)
+        end)
+    end
+    return count, selection_position(selection), is_stopped
+end
+
 -- Only those that are named: dead letters, and delayed messages of their topic, which become
 -- ready at once.
 local function redrive_named(topic, base, from, to)
@@ -154,12 +178,19 @@ local function run(topic)
         answer = outboxes().unwatched(topic)
     end
     if answer then return answer end
-    local count = is_named and redrive_named(topic, base, from, to) or redrive_all(topic, from, to)
+    local count, position, is_stopped
+    if ARGV[RK_REDRIVE_SELECTOR] ~= '' then
+        count, position, is_stopped = redrive_selected(topic, from, to, has_letters)
+    else
+        count = is_named and redrive_named(topic, base, from, to) or redrive_all(topic, from, to)
+    end
     if topic.batch then outboxes().flush(topic) end
     if is_denied and count == 0 then
         return refuse(RK_EDENIED, 'topic', 'the token may not redrive to the source topic')
+    elseif is_stopped and count == 0 then
+        return refuse(RK_EBUSY, 'topic', 'the destination of the redrive is full')
     end
-    return answer_of(count)
+    return answer_of(count, position)
 end
 
 local function main()

@@ -14,14 +14,6 @@ local settle = {}
 local join_sets -- stores the follow-ups that name a set, which must not complete without them
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
 
--- The job goes without a trace, as if it had ended and newer ones had displaced it.
-local function job_discard(topic, m)
-    local job, home = job_of(topic, m)
-    if not job then return end
-    call('ZREM', home.base .. ':jobs', m.id)
-    job_delete(home, m.id)
-end
-
 local function follow_up(topic)
     for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
         if ARGV[at + RK_FOLLOW_UP_JOBSET] == '' then
@@ -108,6 +100,7 @@ function settle.nack(topic, m)
     m.settled, m.timeouts = 's', nil
     local reason = is_full and '' or ARGV[RK_SETTLE_REASON]
     job_failed(topic, m, now, 'failed', reason)
+    if successor_of(topic, m) then return remove(topic, m) end
     if reason ~= '' then note(topic, m, reason) end
     if (flags:find(RK_SETTLING_BURY) and not topic.is_dead) or is_worn_out(topic, m) then
         m.outcome = reason
@@ -124,30 +117,24 @@ function settle.extend(topic, m)
     flight_renew(topic, m, now + ms)
 end
 
--- A message that has no job yet gets one, as in rk_job_cancelled.
-function settle.delete(topic, m)
-    local job = job_of(topic, m) or false
-    if not job and topic.keep_ms ~= 0 and not topic.is_dead then
-        local home = job_home(topic, m)
-        if home.jobs == 0 then set(home, 'jobs', 1) end
-        job = job_load(home, m.id)
-        job.topic, job.keep_ms = topic.name, text(topic.keep_ms)
-    end
-    job_end(topic, m, 'removed', now, job)
-    discard(topic, m)
-end
+function settle.delete(topic, m) message_delete(topic, m) end
 
 function settle.progress(topic, m)
     local job, home = job_of(topic, m)
-    if not job then return end
+    if not job then
+        job, home = {topic = topic.name}, job_begin(topic, m)
+        message_save(topic, m) -- a message with a record is not packed
+    end
     job.progress = ARGV[RK_SETTLE_VALUE]
     job_save(home, m.id, job)
+    job_changed(topic, m)
 end
 
 -- The delivery does not count. One that has timed out was counted already, and can only be
 -- postponed.
 settle['return'] = function(topic, m)
     local delay_ms = tonumber(ARGV[RK_SETTLE_DELAY_MS]) or 0
+    if successor_of(topic, m) then return remove(topic, m) end
     if m.state == 'F' then
         m.deliveries = m.deliveries - 1
         add(topic, 'delivered', -1)

@@ -63,7 +63,7 @@ local now_text = text(now)
 
 local needs_listing = false
 local opened = {}
-local outboxes, fairness, letters, tasks, jobsets, markers -- these build the modules of later parts
+local outboxes, fairness, controls, letters, tasks, jobsets, markers -- these build the modules of later parts
 local deferred -- what has to be written once, before the topics are saved
 
 -- --- topics
@@ -81,7 +81,8 @@ local function extension_load(topic)
     setmetatable(topic, {__index = {
         dead_topic = '', subscriptions = 0, routes_version = 0, unrouted = 0, outbox = 0,
         outbox_bytes = 0, seq = 0, watched = 0, watched_at = 0, retired = 0, fair = 0, turn = 0,
-        rate_used = 0, rate_at = 0, recheck = 0, outbox_due = 0, RK_LATER_DEFAULTS
+        rate_used = 0, rate_at = 0, recheck = 0, outbox_due = 0, plans = 0, pauses = 0,
+        paused_groups = 0, controls_due = 0, resume_at = 0, RK_LATER_DEFAULTS
     }})
     topic.is_extended, topic.tenants = true, topic.fair ~= 0 and fairness()
     if (topic.sets or 0) + (topic.sets_markers or 0) ~= 0 then topic.jobsets = jobsets() end
@@ -118,7 +119,7 @@ local function topic_read(base, is_dead)
     else
         summary, is_waited = unpack(call('MGET', base .. ':summary', base .. ':waited'))
     end
-    if is_waited then topic.is_waited = true end
+    if is_waited then topic.is_waited = is_waited end
     if summary then -- see fast/summary.lua
         topic.last, topic.order, topic.count, topic.bytes, topic.poppable, topic.published,
             topic.delivered, topic.acked = struct.unpack('<dddddddd', summary)
@@ -203,13 +204,14 @@ local function topic_save(topic)
     reserve_follow(ARGV, topic.base, order, count, delivered, topic.order, topic.count,
         topic.delivered)
     local empty_ms = topic.empty_ms -- set by a consume that has taken the last message
-    if not (topic.wakes or empty_ms) or topic.paused ~= 0 or not is_awaited(topic) then return end
+    local is_stopped = topic.paused ~= 0 and not topic.has_new_timer
+    if not (topic.wakes or empty_ms) or is_stopped or not is_awaited(topic) then return end
     -- Every node has to learn of a timer, or of a change in the limits on delivery.
     if topic.is_passed then poppable = 0 end
     local added = math.max(topic.poppable - poppable, 0)
-    local is_announced = not topic.tenants and (empty_ms or added > 0) and turns_announce(ARGV,
-        topic.base, topic.awaited, empty_ms and 0 or topic.delivered + poppable, added,
-        empty_ms or -1)
+    local is_announced = not topic.tenants and not topic.has_new_timer and
+        (empty_ms or added > 0) and turns_announce(ARGV, topic.base, topic.awaited,
+            empty_ms and 0 or topic.delivered + poppable, added, empty_ms or -1)
     if topic.wakes and not is_announced then notify(ARGV[RK_ARG_CHANNEL], topic.base) end
 end
 
@@ -320,6 +322,7 @@ local function message_in(at)
         deliver_at = ARGV[at + RK_MSG_DELIVER_AT] + 0, ttl_ms = ARGV[at + RK_MSG_TTL_MS] + 0,
         publish_id = ARGV[at + RK_MSG_PUBLISH_ID], scope = ARGV[at + RK_MSG_SCOPE],
         unique = ARGV[at + RK_MSG_UNIQUE], tenant = ARGV[at + RK_MSG_TENANT],
+        debounce = tonumber(ARGV[at + RK_MSG_DEBOUNCE]),
     }
 end
 
@@ -394,6 +397,13 @@ local function with_headers(body, added)
         kept[#kept + 1] = value and number_write(#name) .. name .. number_write(#value) .. value
     end
     return #kept == 0 and head or head .. number_write(#kept) .. table.concat(kept)
+end
+
+-- The value of a header, or nil.
+local function header_of(body, name)
+    for _, header in ipairs((select(2, body_parts(body)))) do
+        if header.name == name then return header.value end
+    end
 end
 
 -- What the message counts with that body, as in core/state.

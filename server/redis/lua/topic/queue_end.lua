@@ -3,6 +3,7 @@
 --
 -- The node then removes the topic from the index: see queues_end.c. Keys that have a TTL stay,
 -- because retries need the idempotency records and the relay needs the watermarks.
+--- @include "topic/queue_rates.lua"
 --- @include "topic/queue_reclaim.lua"
 
 local function endings()
@@ -26,9 +27,11 @@ local function endings()
 
     local function is_unused(topic)
         if topic.count ~= 0 or topic.jobs ~= 0 or topic.drop_cursor then return false end
-        for _, field in ipairs({'tasks', 'sets', 'sets_markers', 'outbox', 'subscriptions'}) do
+        for _, field in ipairs({'tasks', 'sets', 'sets_markers', 'outbox', 'subscriptions', 'plans',
+            'pauses'}) do
             if (topic[field] or 0) ~= 0 then return false end
         end
+        if bucket_full_at(topic_bucket(topic)) > now or buckets_used(topic) ~= 0 then return false end
         return (topic.dead_topic or '') == '' and not is_configured(topic) and
             call('HEXISTS', topic.base .. ':dead:info', 'order') == 0
     end

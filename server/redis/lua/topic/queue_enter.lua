@@ -25,10 +25,67 @@ end
 local function repeated(topic, input)
     if input.first and input.first.id then return input.first.id end -- by its key in a set
     local id = input.publish_id ~= '' and window_find(topic, 'id', input.publish_id)
-    if not id and input.scope ~= '0' and not topic.routed then
+    if not id and input.scope ~= '0' and not topic.routed and not input.debounce then
         id = unique_find(topic, input.unique)
     end
     return id
+end
+
+-- Sets the state and the timer of a message that enters, or that is replaced.
+local function timer_start(topic, m, input)
+    m.state = due_time(input) > now and 'D' or 'R'
+    if m.state == 'D' then
+        delay_set(topic, m, due_time(input))
+    elseif m.expires_at ~= 0 then
+        timer_set(topic, m, m.expires_at)
+    end
+end
+
+-- The job that a message replaces, if any. core/api/contracts/debounce.h has the rules.
+local function replaced_by(topic, input)
+    local m = input.debounce and not topic.routed and debounce_holder(topic, input.group, input.tenant)
+    return m and m.state ~= 'F' and m
+end
+
+local function replace(topic, m, input)
+    local ATTEMPTS, body = '\0attempts', input.body
+    local earlier, first_at = (m.attempt ~= 0 and header_of(body_load(topic, m), ATTEMPTS) or '0')
+        :match('^(%d+),?(%d*)$')
+    first_at = m.attempt > earlier + 0 and now or tonumber(first_at) or
+        published_ms(job_home(topic, m), m)
+    if input.debounce ~= 0 and due_time(input) > first_at + input.debounce then
+        input.deliver_at, input.delay_ms = 0, math.max(first_at + input.debounce - now, 0)
+    end
+    if m.attempt ~= 0 then
+        body, m.settled = with_headers(body, {{ATTEMPTS, text(m.attempt) .. ',' .. text(first_at)}}), 's'
+    end
+    job_discard(topic, m)
+    ready_remove(topic, m)
+    count_state(topic, m, -1)
+    timer_stop(topic, m)
+    local growth = cost_of(m, body) - m.cost
+    add(topic, 'bytes', growth)
+    if topic.tenants then topic.tenants.resize(topic, m, growth) end
+    m.cost, m.size, m.priority = m.cost + growth, input.size, input.priority
+    m.deliveries, m.failures, m.timeouts, m.first_at, m.requeue_order = 0, 0, nil, nil, nil
+    m.expires_at, m.stored_expiry = now + input.ttl_ms, nil
+    if input.ttl_ms == 0 then ttl_take(topic, m, due_time(input)) end
+    call('HSET', topic.base .. ':msg', m.id, body)
+    timer_start(topic, m, input)
+    count_state(topic, m, 1)
+    move(topic, m, m.state)
+    return m.id
+end
+
+-- A new debounced job takes its key from whatever has it.
+local function key_take(topic, key)
+    local id = held_by(topic, key)
+    if id then
+        local place, m = find(topic, id)
+        unique_release(place, m)
+        message_save(place, m)
+    end
+    if window_find(topic, 'window', key) then tables().set(topic.base, 'window', key, '0 ', 1) end
 end
 
 local function enter(topic, input)
@@ -54,15 +111,8 @@ local function enter(topic, input)
     if input.tenant ~= '' or input.source then
         m.tenant, m.source = input.tenant, input.source or ''
     end
-    if input.deliver_at > now then
-        m.state = 'D'
-        delay_set(topic, m, input.deliver_at)
-    elseif input.deliver_at == 0 and input.delay_ms ~= 0 then
-        m.state = 'D'
-        delay_set(topic, m, now + input.delay_ms)
-    elseif m.expires_at ~= 0 then
-        timer_set(topic, m, m.expires_at)
-    end
+    if input.debounce then key_take(topic, input.unique) end
+    timer_start(topic, m, input)
     m.job_digest = input.source and input.scope ~= '0' and letters().digest_for(topic, input.unique)
     if input.scope == SCOPE_WINDOW then
         window_keep(topic, 'window', input.unique, m.id)
@@ -72,10 +122,11 @@ local function enter(topic, input)
     end
     call('HSET', topic.base .. ':msg', m.id, input.body)
     attach(topic, m, true)
+    if m.scope == '0' and is_debounced(m) then letters().retake_key(topic, m, unique_find) end
     return m.id
 end
 
--- Returns the ID, and whether the message is a duplicate.
+-- Returns the ID, whether the message is a duplicate, and whether it has replaced a job.
 local function publish_one(topic, input)
     if input.first and input.first.id then return input.first.id, true end
     local id = repeated(topic, input)
@@ -87,29 +138,34 @@ local function publish_one(topic, input)
         add(topic, 'published', 1)
         id = id_next(topic)
     end
-    id = id or enter(topic, input)
+    local old = not id and input.debounce and replaced_by(topic, input)
+    id = id or old and replace(topic, old, input) or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
     if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id) then
         window_keep(topic, 'id', input.publish_id, id)
     end
-    return id, is_duplicate
+    return id, is_duplicate, old
 end
 
 -- with_outbox: whether the entries in the topic's outboxes count.
 local function no_room(topic, inputs, with_outbox)
     local count, bytes = 0, 0
     for _, input in ipairs(inputs) do
-        if not repeated(topic, input) then
+        local is_new = not repeated(topic, input)
+        local old = is_new and input.debounce and replaced_by(topic, input)
+        if old then
+            bytes = bytes + math.max(input.cost - old.cost, 0)
+        elseif is_new then
             local copies = topic.routed and #topic.routed.destinations(input) or 1
             -- Otherwise a limit below the number of subscribers would reject every publish.
             if copies > 1 and #inputs == 1 and topic.count + topic.outbox == 0 then copies = 1 end
             count, bytes = count + copies, bytes + copies * input.cost
         end
     end
-    if count == 0 then return nil end
+    if bytes == 0 then return nil end
     local held, held_bytes = topic.count, topic.bytes
     if with_outbox then held, held_bytes = held + topic.outbox, held_bytes + topic.outbox_bytes end
-    if topic.messages_max ~= 0 and held + count > topic.messages_max then
+    if topic.messages_max ~= 0 and count ~= 0 and held + count > topic.messages_max then
         return refuse(RK_EBUSY, 'topic', 'the topic holds ' .. text(held) ..
             ' of at most ' .. text(topic.messages_max) .. ' messages')
     end

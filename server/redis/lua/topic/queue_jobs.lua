@@ -7,7 +7,8 @@
 -- when they are over: a number that rises, id, bytes. In the topic `jobs` is 0 while there are none,
 -- else one more than have ended, and `jobs_bytes` the sum of those. Nodes of 0.1.0 know no jobs;
 -- what they end is found by such a look. While a job is in a dead_topic, its line is in `pinned`
--- instead of `ended`, so that newer jobs do not displace it.
+-- instead of `ended`, so that newer jobs do not displace it. Without keep_ms, the first progress
+-- creates a record that holds nothing else, and goes when the job ends.
 --- @include "topic/queue_ready.lua"
 local JOB_BYTES = 384                   -- counted beside its texts
 local JOBS_KEPT_MIN = 2 ^ 16            -- bytes that every topic keeps, outside the reserve
@@ -65,6 +66,22 @@ local function job_of(topic, m)
     return job_load(home, m.id), home
 end
 
+-- The job goes without a trace.
+local function job_discard(topic, m)
+    local job, home = job_of(topic, m)
+    if not job then return end
+    call('ZREM', home.base .. ':jobs', m.id)
+    job_delete(home, m.id)
+end
+
+-- Lists a message that has no record yet, and returns the topic that keeps that.
+local function job_begin(topic, m)
+    local home = job_home(topic, m)
+    if home.jobs == 0 then set(home, 'jobs', 1) end
+    call('ZADD', home.base .. ':jobs', now_text, m.id)
+    return home
+end
+
 -- When it was published. A message from before format 3 has no lead, so its number can be too late.
 -- Those of another engine are as old as their topic is here.
 local function published_ms(home, m)
@@ -82,7 +99,7 @@ end
 local function job_failed(topic, m, at, how, reason)
     local JOB_TRIES_MAX = 8 -- the oldest go
     local job, home = job_of(topic, m)
-    if not job then return end
+    if not job or not job.keep_ms then return end
     local tries = job.tries and cmsgpack.unpack(job.tries) or {}
     if #tries == JOB_TRIES_MAX or #tries > 0 and is_overdrawn() then table.remove(tries, 1) end
     tries[#tries + 1] = {tonumber(job.taken or 0), at, how, job.consumer or '', reason}
@@ -201,13 +218,33 @@ local function job_close(home, id, job, how, at, least_ms)
     end
 end
 
+-- See core/api/contracts/debounce.h.
+local function is_debounced(m) return m.group:byte() == 0 and (m.source or '') == '' end
+
+-- Whether the topic that made the message has its unique key, rather than the one it stands in.
+local function has_key_at_home(m) return m.home ~= '' and not is_debounced(m) end
+
 local function unique_release(topic, m)
     if m.scope == '0' then return end
-    call('HDEL', (m.home ~= '' and m.home or topic.base) .. ':unique', m.unique)
+    call('HDEL', (has_key_at_home(m) and m.home or topic.base) .. ':unique', m.unique)
     m.scope, m.unique = '0', ''
 end
 
-local announced -- how the last job ended, and the IDs of those that ended that way in a row
+local announced -- how the last job ended or changed, and the IDs of those that did so in a row
+
+local function job_announce(how, id)
+    if not announced or announced.how ~= how then
+        local ids = {how = how}
+        defer(function() ended_announce(ARGV, how, ids) end)
+        announced = ids
+    end
+    announced[#announced + 1] = id
+end
+
+-- The state, the attempts or the progress of a job may have changed.
+local function job_changed(topic, m)
+    if topic.is_waited == '2' then job_announce('pending', m.id) end
+end
 
 -- Every job ends here, as in rk_job_end: this updates its record, frees its unique key, counts it
 -- in its set, notifies the source of a dead letter and reports the event. The caller then discards
@@ -225,16 +262,10 @@ local function job_end(topic, m, how, at, job, least_ms)
     if m.source and m.source ~= '' then letters().ended(topic, m, m.fate or how) end
     -- A worker may start to watch its job only after the removal.
     if how == 'removed' and (m.attempt or 0) > 0 then
-        how = 'revoked'
-    elseif not topic.is_waited then
-        return
+        job_announce('revoked', m.id)
+    elseif topic.is_waited then
+        job_announce(how, m.id)
     end
-    if not announced or announced.how ~= how then
-        local ids = {how = how}
-        defer(function() ended_announce(ARGV, how, ids) end)
-        announced = ids
-    end
-    announced[#announced + 1] = m.id
 end
 
 -- For job_end, in place of a message that is no longer there. `tag` names its row in a set.

@@ -109,7 +109,7 @@ function letters()
     end
 
     local function key_to_keep(m, body, moves_on)
-        if (m.source or '') == '' then return m.home == '' and m.unique or '' end
+        if (m.source or '') == '' then return not has_key_at_home(m) and m.unique or '' end
         return moves_on and '' or kept_key(values_of(body))
     end
 
@@ -122,7 +122,8 @@ function letters()
     end
 
     function letter.bury(topic, m, at)
-        local body, headers = body_load(topic, m), {}
+        local body, headers, job = body_load(topic, m), {}, job_of(topic, m)
+        if job and not job.keep_ms then job_discard(topic, m) end -- it only has progress
         local moves_on = topic.is_extended and topic.dead_topic ~= ''
         local note = {LETTER, text(at) .. identity_to_keep(topic, m, body, moves_on) .. ' ' ..
             key_to_keep(m, body, moves_on)}
@@ -446,6 +447,22 @@ function letters()
         return {{LETTER}, has_timed_out and {REASON} or nil}
     end
 
+    -- A former dead letter has arrived in a topic, as in rk_debounce_return.
+    function letter.retake_key(topic, m, key_find)
+        if not is_debounced(m) or m.scope ~= '0' then return end
+        local key, other = m.group:sub(2), successor_of(topic, m)
+        if other and other.number > m.number then return remove(topic, m) end
+        if other then
+            unique_release(topic, other)
+            message_save(topic, other)
+        elseif key_find(topic, key) then
+            return
+        end
+        m.scope, m.unique = ACKED, key
+        call('HSET', topic.base .. ':unique', key, m.id)
+        message_save(topic, m)
+    end
+
     -- Moves a dead letter to the end of a topic in the same slot. key_find is unique_find.
     function letter.revive(m, from, to, keeps_source, key_find)
         detach(from, m)
@@ -482,6 +499,7 @@ function letters()
         ttl_take(to, m, now)
         if m.expires_at ~= 0 then timer_set(to, m, m.expires_at) end
         attach(to, m, true)
+        letter.retake_key(to, m, key_find)
     end
 
     -- Moves a message of `from` to an outbox of `topic`. The caller flushes that.
@@ -507,6 +525,7 @@ function letters()
     -- Subscribers get an ordinary copy of a dead letter.
     function letter.make_plain(input)
         input.body, input.scope, input.unique = with_headers(input.body, {{LETTER}}), '0', ''
+        if input.group:byte() == 0 then input.group = '' end
         input.cost = cost_of(input, input.body)
     end
 

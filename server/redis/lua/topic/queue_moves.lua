@@ -2,7 +2,7 @@
 -- happens to them by itself when its time has come.
 --- @include "topic/queue_jobs.lua"
 --- @include "topic/queue_outbox.lua"
---- @include "topic/queue_tenants.lua"
+--- @include "topic/queue_controls.lua"
 
 -- --- where a message stands
 
@@ -54,7 +54,8 @@ local function detach(topic, m)
     call('ZREM', topic.base .. ':groups', group_member(m))
     local head = group_head(topic, m.group)
     local after = head and message_load(topic, head)
-    if after and after.state == 'R' and after.place == '-' then
+    if after and after.state == 'R' and after.place == '-' and not is_group_paused(topic, m.group)
+    then
         ready_insert(topic, after)
         message_save(topic, after)
     elseif after and is_overdue(after) then
@@ -73,6 +74,7 @@ local function move(topic, m, state)
     if m.state == 'F' and state ~= 'F' then call('HDEL', topic.flight, m.id) end
     m.state = state
     count_state(topic, m, 1)
+    job_changed(topic, m)
     if is_poppable(topic, m) then ready_insert(topic, m) end
     message_save(topic, m)
 end
@@ -88,6 +90,32 @@ end
 local function remove(topic, m, at)
     job_end(topic, m, 'removed', at or now)
     discard(topic, m)
+end
+
+-- As queue.delete does. A message that has no job yet gets one, as in rk_job_cancelled.
+local function message_delete(topic, m)
+    local job = job_of(topic, m) or false
+    if not (job and job.keep_ms) and topic.keep_ms ~= 0 and not topic.is_dead then
+        local home = job_home(topic, m)
+        if home.jobs == 0 then set(home, 'jobs', 1) end
+        job = job or job_load(home, m.id)
+        job.topic, job.keep_ms = topic.name, text(topic.keep_ms)
+    end
+    job_end(topic, m, 'removed', now, job)
+    discard(topic, m)
+end
+
+-- The holder of the key of a hidden group, if it is a debounced job of that tenant.
+local function debounce_holder(topic, group, tenant)
+    local id = call('HGET', topic.base .. ':unique', group:sub(2))
+    local m = id and message_load(topic, id)
+    return m and m.group == group and is_debounced(m) and (m.tenant or '') == (tenant or '') and m
+end
+
+-- The job that has superseded this one, if it is debounced.
+local function successor_of(topic, m)
+    local holder = is_debounced(m) and not topic.is_dead and debounce_holder(topic, m.group, m.tenant)
+    return holder and holder.id ~= m.id and holder
 end
 
 -- at: when, if that is not now. Its life may have ended while somebody had it.
@@ -146,6 +174,7 @@ local function time_out(topic, m, at)
     count_failure(topic, m)
     m.timeouts = m.timeouts and 2 or 1
     job_failed(topic, m, at, 'timed_out', '')
+    if successor_of(topic, m) then return remove(topic, m, at) end
     if is_worn_out(topic, m) then letters().time_out(topic, m, at) else make_ready(topic, m, at) end
 end
 
@@ -252,6 +281,9 @@ local function topic_begin()
     if not topic.is_absent then
         needs_listing = needs_listing or topic.number == 0
         due_move_all(topic)
+        if topic.is_extended and topic.controls_due ~= 0 and topic.controls_due <= now then
+            controls().expire(topic)
+        end
         if topic.is_extended and topic.outbox_due ~= 0 and topic.outbox_due <= now then
             outboxes().expire(topic)
         end

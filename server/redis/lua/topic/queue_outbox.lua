@@ -59,8 +59,9 @@ function outboxes()
     local function encode(input, stream)
         local deliver_at = input.deliver_at
         if deliver_at == 0 and input.delay_ms ~= 0 then deliver_at = now + input.delay_ms end
+        local scope = input.scope .. (input.debounce and '+' .. text(input.debounce) or '')
         return format('%s %d %d %s %.0f %.0f %d %d %d %d ', stream, input.is_dead and 1 or 0,
-            input.priority, input.scope, deliver_at, input.ttl_ms, #input.group, #input.tenant,
+            input.priority, scope, deliver_at, input.ttl_ms, #input.group, #input.tenant,
             #input.publish_id, #input.unique) ..
             input.group .. input.tenant .. input.publish_id .. input.unique .. input.body
     end

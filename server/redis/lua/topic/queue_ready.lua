@@ -156,9 +156,15 @@ local function group_head(topic, group, after)
 end
 
 local function group_member(m)
-    return format('%04d%s%016.0f', #m.group, m.group, m.order) .. m.id
+    return format('%04d', #m.group) .. m.group .. format('%016.0f', m.order) .. m.id
+end
+
+local function is_group_paused(topic, group)
+    return (topic.paused_groups or 0) ~= 0 and
+        call('HEXISTS', topic.base .. ':controls', 'group:' .. group) == 1
 end
 
 local function is_poppable(topic, m)
-    return m.state == 'R' and (m.group == '' or group_head(topic, m.group) == m.id)
+    return m.state == 'R' and
+        (m.group == '' or group_head(topic, m.group) == m.id and not is_group_paused(topic, m.group))
 end

@@ -37,7 +37,8 @@ end
 local function settings_apply(topic, settings)
     local later, limits = {RK_LATER_DEFAULTS}, {}
     local is_limit = -- of queue_tenants
-        {in_flight_max = 1, rate_max = 1, tenant_in_flight_max = 1, tenant_rate_max = 1}
+        {in_flight_max = 1, rate_max = 1, rate_period_ms = 1, tenant_in_flight_max = 1,
+            tenant_rate_max = 1, tenant_rate_period_ms = 1}
     if settings.ttl_ms then ttl_change(topic, settings.ttl_ms) end
     for field, value in pairs(settings) do
         if not later[field] then

@@ -8,15 +8,14 @@
 --   :tenants:next    tenants with deliverable messages, by priority and turn
 --   :tenants:held    the same for those at a limit
 --   :tenants:due     held tenants by the time at which their rate allows a delivery
---   table `rate`     a tenant's token bucket, until it is full
+-- A paused tenant is in none of the last three.
+--- @include "topic/queue_rates.lua"
 --- @include "topic/queue_ready.lua"
 
 function fairness()
     local tenants = {}
     fairness = function() return tenants end
 
-    local TOKEN = 1000     -- a bucket counts thousandths, so it gains `rate` of them per ms
-    local WAIT_MIN_MS = 20 -- of a tenant whose bucket is empty
     local STEPS_MAX = 2048 -- tenants that one call releases, or finds to be at a limit
 
     local function key(topic, part) return topic.base .. ':tenants' .. part end
@@ -32,28 +31,6 @@ function fairness()
         if size < 1000 then return batch end
         batch_flush(batch)
         return {batch[1], batch[2]}
-    end
-
-    -- --- token buckets; rate is never 0
-
-    local function used_now(used, at, rate)
-        return math.max(math.min(used, rate * TOKEN) - math.max(now - at, 0) * rate, 0)
-    end
-
-    local function token_wait_ms(used, rate)
-        return math.max(math.ceil((used - (rate - 1) * TOKEN) / rate), 0)
-    end
-
-    local function topic_used(topic)
-        return used_now(topic.rate_used, topic.rate_at, topic.rate_max)
-    end
-
-    local function bucket_load(topic, tenant)
-        if tenant.used then return end
-        local value = tables().get(topic.base, 'rate', tenant.name) or '0 0 0'
-        local used, at, free_at = value:match('^(%d+) (%d+) (%d+)$')
-        tenant.used = used_now(used + 0, at + 0, topic.tenant_rate_max)
-        tenant.free_at = free_at + 0
     end
 
     -- --- tenants
@@ -104,25 +81,45 @@ function fairness()
         return 9 - member:sub(#name + 2, #name + 2), member:sub(#name + 19)
     end
 
+    -- Its plan with the topic's defaults, as a rate, and whether it is paused.
+    local function limits_of(topic, tenant)
+        if tenant.limits then return tenant.limits end
+        local limits = topic.plans + topic.pauses ~= 0 and tenant.name ~= '' and
+            controls().get(topic, 'tenant:' .. tenant.name) or {in_flight_max = 0, max = 0, paused = 0}
+        if limits.in_flight_max == 0 then limits.in_flight_max = topic.tenant_in_flight_max end
+        if limits.max == 0 then
+            limits.max, limits.period = topic.tenant_rate_max, topic.tenant_rate_period_ms
+        end
+        tenant.limits = limits
+        return limits
+    end
+
+    local function has_tenant_limits(topic)
+        return topic.tenant_in_flight_max + topic.tenant_rate_max + topic.plans ~= 0
+    end
+
     local function is_at_in_flight_max(topic, tenant)
-        return topic.tenant_in_flight_max ~= 0 and tenant.in_flight >= topic.tenant_in_flight_max
+        local max = limits_of(topic, tenant).in_flight_max
+        return max ~= 0 and tenant.in_flight >= max
     end
 
     -- When its rate allows the next delivery; nil: now.
     local function free_at(topic, tenant)
-        if topic.tenant_rate_max == 0 then return nil end
-        bucket_load(topic, tenant)
-        local at = math.max(tenant.free_at, now + token_wait_ms(tenant.used, topic.tenant_rate_max))
+        local rate = limits_of(topic, tenant)
+        if rate.max == 0 then return nil end
+        tenant.bucket = tenant.bucket or tenant_bucket(topic, tenant.name)
+        local at = bucket_wake_at(tenant.bucket, rate, tenant.bucket.at)
         return at > now and at or nil
     end
 
     -- Updates the places of the tenants that have changed.
     local function place_all(topic)
         if not topic.unplaced then return end
-        local may_be_held = topic.tenant_in_flight_max + topic.tenant_rate_max + topic.recheck ~= 0
+        local may_be_held = has_tenant_limits(topic) or topic.recheck ~= 0
         local servable = {'ZADD', key(topic, ':next')}
         for tenant in pairs(topic.unplaced) do
             local priority, name = first_of(topic, tenant), tenant.name
+            if priority and limits_of(topic, tenant).paused == 1 then priority = nil end
             local due = priority and free_at(topic, tenant)
             local is_held = priority and (due or is_at_in_flight_max(topic, tenant))
             if may_be_held and not is_held then call('ZREM', key(topic, ':held'), name) end
@@ -194,8 +191,7 @@ function fairness()
             end
             tenant.saved_count = tenant.count
             if tenant.is_charged then
-                tables().set(topic.base, 'rate', name,
-                    format('%.0f %s %.0f', tenant.used, now_text, tenant.free_at), 2000)
+                tenant_bucket_save(topic, name, tenant.bucket, free_at(topic, tenant) or 0)
             end
         end
         batch_flush(records)
@@ -204,7 +200,6 @@ function fairness()
             tenants.named_count(topic) == 0 then
             tenants.purge(topic)
             set(topic, 'fair', 0)
-            set(topic, 'rate_used', 0)
             topic.tenants, topic.unsaved = false, nil
         end
     end
@@ -229,7 +224,7 @@ function fairness()
         if m.state == 'D' then tenant.delayed = tenant.delayed + by end
         if m.state ~= 'F' then return end
         tenant.in_flight = tenant.in_flight + by
-        local has_limits = topic.in_flight_max + topic.tenant_in_flight_max ~= 0
+        local has_limits = topic.in_flight_max + topic.tenant_in_flight_max + topic.plans ~= 0
         if by < 0 and has_limits and topic.poppable > 0 then topic.wakes = true end
     end
 
@@ -244,19 +239,24 @@ function fairness()
 
     -- Ends the turn of the message's tenant, and takes the tokens for one delivery.
     function tenants.charge(topic, m)
-        local tenant, rate = touch(topic, m.tenant), topic.tenant_rate_max
+        local tenant = touch(topic, m.tenant)
         local label = format(' %d:', m.priority)
         tenant.turns = tenant.turns:gsub(label .. '%d+', '') .. label .. next_turn(topic)
         tenant.in_flight = tenant.in_flight + 1
         if topic.rate_max ~= 0 then
-            set(topic, 'rate_used', topic_used(topic) + TOKEN)
-            set(topic, 'rate_at', now)
+            topic_bucket_save(topic, bucket_take(topic_bucket(topic), topic_rate(topic)))
         end
-        if rate == 0 then return end
-        bucket_load(topic, tenant)
-        tenant.used, tenant.is_charged = tenant.used + TOKEN, true
-        local wait_ms = token_wait_ms(tenant.used, rate)
-        tenant.free_at = wait_ms > 0 and now + math.max(wait_ms, WAIT_MIN_MS) or 0
+        local rate = limits_of(topic, tenant)
+        if rate.max == 0 then return end
+        tenant.bucket = bucket_take(tenant.bucket or tenant_bucket(topic, tenant.name), rate)
+        tenant.is_charged = true
+    end
+
+    -- The plan or the pause of a tenant has changed, or the pause of one of its groups.
+    function tenants.reconsider(topic, name)
+        touch(topic, name).limits = nil
+        call('ZREM', key(topic, ':held'), name)
+        call('ZREM', key(topic, ':due'), name)
     end
 
     -- --- delivery
@@ -268,7 +268,7 @@ function fairness()
             count = math.min(count, topic.in_flight_max - call('HLEN', topic.flight))
         end
         if topic.rate_max ~= 0 then
-            count = math.min(count, topic.rate_max - math.ceil(topic_used(topic) / TOKEN))
+            count = math.min(count, bucket_tokens(topic_bucket(topic), topic_rate(topic)))
         end
         return math.max(count, 0)
     end
@@ -294,7 +294,7 @@ function fairness()
 
     function tenants.release_due(topic)
         if topic.recheck ~= 0 then recheck_step(topic) end
-        if topic.tenant_rate_max == 0 then return end
+        if topic.tenant_rate_max + topic.plans == 0 then return end
         local due = key(topic, ':due')
         local names = call('ZRANGEBYSCORE', due, '-inf', now_text, 'LIMIT', 0, STEPS_MAX)
         if #names > 0 then call('ZREM', due, unpack(names)) end
@@ -321,15 +321,14 @@ function fairness()
     -- How many consumers can get a message now, and else in how many ms a rate allows one.
     function tenants.outlook(topic)
         local count = tenants.allowance(topic)
-        local may_hold = topic.tenant_in_flight_max + topic.tenant_rate_max + topic.recheck ~= 0
-        if count > 0 and may_hold and not tenants.first(topic) then count = 0 end
+        local holds = has_tenant_limits(topic) or topic.pauses > topic.paused_groups
+        if count > 0 and (holds or topic.recheck ~= 0) and not tenants.first(topic) then count = 0 end
         if count > 0 then
-            local has_limits = topic.tenant_in_flight_max + topic.tenant_rate_max ~= 0
-            return has_limits and math.min(count, call('ZCARD', key(topic, ':next'))) or count
+            return holds and math.min(count, call('ZCARD', key(topic, ':next'))) or count
         end
         place_all(topic)
-        local wait_ms = topic.rate_max ~= 0 and token_wait_ms(topic_used(topic), topic.rate_max)
-        if wait_ms and wait_ms > 0 then return 0, math.max(wait_ms, WAIT_MIN_MS) end
+        local wake_at = bucket_wake_at(topic_bucket(topic), topic_rate(topic), now)
+        if wake_at ~= 0 then return 0, wake_at - now end
         local due = call('ZRANGE', key(topic, ':due'), 0, 0, 'WITHSCORES')[2]
         return 0, due and math.max(due - now, 0)
     end
@@ -338,19 +337,27 @@ function fairness()
     function tenants.configure(topic, limits)
         tenants.enable(topic)
         place_all(topic)
-        if topic.rate_max ~= 0 then
-            set(topic, 'rate_used', topic_used(topic))
-            set(topic, 'rate_at', now)
-        end
-        local before = topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max
         for field, value in pairs(limits) do set(topic, field, value) end
-        if before ~= topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max then
+        if limits.tenant_in_flight_max or limits.tenant_rate_max or limits.tenant_rate_period_ms then
+            for _, tenant in pairs(topic.loaded or {}) do tenant.limits = nil end
             call('UNLINK', key(topic, ':due'))
             topic.recheck = 1
             recheck_step(topic)
         end
         topic.unsaved, topic.may_end = topic.unsaved or {}, true
         topic.wakes = topic.wakes or topic.poppable > 0
+    end
+
+    -- The ID of the message that is next among the tenants that are not at a limit, or nil.
+    function tenants.upcoming(topic)
+        place_all(topic)
+        local name = call('ZRANGE', key(topic, ':next'), '0', '0')[1]
+        return name and (select(2, first_of(topic, load(topic, name))))
+    end
+
+    function tenants.find(topic, name)
+        local tenant = load(topic, name)
+        return tenant.count ~= 0 and tenant or nil
     end
 
     -- The number of tenants, and the largest.

@@ -1,0 +1,154 @@
+#include "state/queues/jobs/debounce.h"
+
+#include "state/queues/tenants/flow.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static const struct rk_ref NONE;
+
+static struct rk_slice key_of(const struct rk_message *message)
+{
+    const struct rk_slice group = rk_message_group(message);
+    return rk_slice_of(group.data + 1, group.size - 1);
+}
+
+static struct rk_digest digest_of(struct rk_slice key)
+{
+    uint8_t group[RK_GROUP_MAX];
+    return rk_digest_of(rk_hidden_group(group, key));
+}
+
+/* A dead letter keeps its hidden group, but is no debounced job of the topic it is in. */
+static bool is_debounced(struct rk_ref ref, struct rk_digest digest)
+{
+    return rk_ref_exists(ref) && rk_ref_group(ref) != NULL &&
+           rk_digest_is_equal(*rk_ref_group(ref), digest) && !rk_ref_has_source(ref) &&
+           !rk_ref_is_purged(ref);
+}
+
+/* The holder of the key, if it is a debounced job of that tenant. */
+static struct rk_ref holder_of(const struct rk_machine *machine,
+                               const struct rk_topic *topic, struct rk_slice key,
+                               struct rk_slice tenant)
+{
+    const struct rk_ref holder = rk_dedup_holder(machine, topic, key);
+    return rk_ref_exists(holder) && is_debounced(holder, digest_of(key)) &&
+                   rk_ref_has_tenant(machine, holder, tenant)
+               ? holder
+               : NONE;
+}
+
+struct rk_ref rk_debounce_target(const struct rk_machine *machine,
+                                 const struct rk_topic *topic,
+                                 const struct rk_message_in *in)
+{
+    if (!in->replaces || topic == NULL || rk_machine_has_diverged(machine)) return NONE;
+    const struct rk_ref holder = holder_of(machine, topic, in->unique_key, in->tenant);
+    return rk_ref_exists(holder) && rk_ref_state(holder) != RK_MESSAGE_IN_FLIGHT ? holder
+                                                                                 : NONE;
+}
+
+struct rk_ref rk_debounce_successor(const struct rk_machine *machine,
+                                    const struct rk_message *message)
+{
+    if (message->source_size != 0 || message->topic->is_dead) return NONE;
+    const struct rk_ref holder =
+        holder_of(machine, message->topic, key_of(message), rk_message_tenant(message));
+    return holder.hot != message ? holder : NONE;
+}
+
+struct rk_ref rk_debounce_predecessor(const struct rk_machine *machine,
+                                      struct rk_ref holder, struct rk_slice key)
+{
+    const struct rk_topic *topic = rk_ref_topic(holder);
+    const struct rk_digest digest = digest_of(key);
+    const struct rk_ref first = rk_group_next(topic, digest, topic->purged_order);
+    return is_debounced(holder, digest) && is_debounced(first, digest) &&
+                   rk_ref_order(first) < rk_ref_order(holder) &&
+                   rk_ref_tenant(machine, first) == rk_ref_tenant(machine, holder)
+               ? first
+               : NONE;
+}
+
+enum rk_status rk_debounce_return(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_message *message)
+{
+    struct rk_topic *topic = message->topic;
+    if (!rk_group_is_hidden(rk_message_group(message)) || message->source_size != 0 ||
+        message->unique != NULL)
+        return RK_OK;
+    const struct rk_slice key = key_of(message);
+    const struct rk_ref other = rk_debounce_successor(machine, message);
+    if (rk_ref_exists(other) && rk_ref_number(other) > message->object.id)
+        return rk_message_remove(machine, apply, message);
+    if (!rk_ref_exists(other) && rk_dedup_find(machine, topic, true, key, apply->now) != 0)
+        return RK_OK;
+    return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_ACKED, key,
+                             message->object.id, message);
+}
+
+/* Moves the due time forward to delay_max_ms after `first_at`, if it is later. */
+static void limit_delay(struct rk_message_in *in, uint64_t first_at, uint64_t now)
+{
+    uint64_t latest = first_at + in->delay_max_ms;
+    uint64_t due = in->deliver_at != 0 ? in->deliver_at : now + in->delay_ms;
+    if (in->delay_max_ms == 0 || due <= latest) return;
+    in->deliver_at = 0;
+    in->delay_ms = latest > now ? latest - now : 0;
+}
+
+static enum rk_status add_restart(struct rk_headers *headers, struct rk_restart restart,
+                                  struct rk_arena *arena)
+{
+    enum { TEXT_SIZE = 48 };
+    struct rk_header *items = rk_arena_calloc(arena, headers->count + 1, sizeof(*items));
+    char *text = rk_arena_alloc(arena, TEXT_SIZE);
+    if (items == NULL || text == NULL) return RK_ENOMEM;
+    if (headers->count != 0) memcpy(items, headers->items, headers->count * sizeof(*items));
+    (void)snprintf(text, TEXT_SIZE, "%" PRIu64 ",%" PRIu64, restart.attempts, restart.at);
+    items[headers->count] =
+        (struct rk_header){RK_HEADER_ATTEMPTS, rk_slice_of_string(text)};
+    *headers = (struct rk_headers){items, headers->count + 1};
+    return RK_OK;
+}
+
+enum rk_status rk_debounce_replace(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_message *old, const struct rk_message_in *in)
+{
+    struct rk_message_in next = *in;
+    struct rk_message fields = {.topic = old->topic,
+                                .unique = old->unique,
+                                .order = old->order,
+                                .published_ms = old->published_ms,
+                                .attempt = old->attempt,
+                                .is_settled = old->attempt != 0};
+    uint64_t number = old->object.id, now = rk_calendar_time(machine, apply->now);
+    struct rk_restart restart =
+        rk_restart_parse(rk_message_header(old, RK_HEADER_ATTEMPTS));
+    if (old->attempt > restart.attempts) restart = (struct rk_restart){old->attempt, now};
+    if (restart.at == 0) restart.at = rk_calendar_time(machine, old->published_ms);
+    limit_delay(&next, restart.at, now);
+
+    struct rk_job *record = rk_job_find(machine, number);
+    enum rk_status status = record != NULL ? rk_job_remove(machine, record) : RK_OK;
+    if (status == RK_OK && old->attempt != 0)
+        status = add_restart(&next.headers, restart, apply->arena);
+    if (status == RK_OK) status = rk_object_touch(machine, &old->object);
+    if (status != RK_OK) return status;
+
+    /* A placeholder in the counts keeps the tenant, and with it its turn. */
+    struct rk_topic *topic = old->topic;
+    struct rk_tenant *tenant = rk_tenant_find(topic, in->tenant);
+    struct rk_message *message;
+    rk_topic_count(topic, tenant, RK_MESSAGE_DELAYED, 1, 0);
+    status = rk_message_lift(machine, apply, old);
+    if (status != RK_OK) return status;
+    rk_object_leave(machine, &old->object);
+    rk_message_free(&old->object);
+    status =
+        rk_message_store(&message, machine, apply, &fields, &next, RK_SLICE_EMPTY, number);
+    rk_topic_count(topic, tenant, RK_MESSAGE_DELAYED, UINT64_MAX, 0);
+    rk_job_announce(apply, topic, number);
+    return status;
+}

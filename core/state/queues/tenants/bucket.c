@@ -1,0 +1,68 @@
+#include "state/queues/tenants/bucket.h"
+
+#include "api/topic_settings.h"
+#include "base/assert.h"
+
+enum { WAKE_MIN_MS = 20 }; /* limits the log entries for timers at high rates */
+
+static uint64_t min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t divided_up(uint64_t a, uint64_t b)
+{
+    return (a + b - 1) / b;
+}
+
+uint64_t rk_bucket_full_at(const struct rk_bucket *bucket)
+{
+    if (bucket->used == 0) return 0;
+    return bucket->at_ms +
+           (bucket->period_ms != 0 ? bucket->fill_ms : RK_PERIOD_DEFAULT_MS);
+}
+
+/* The units of `rate` that are missing at `now`. */
+static uint64_t debt_of(const struct rk_bucket *bucket, struct rk_rate rate, uint64_t now)
+{
+    RK_ASSERT(rate.max != 0);
+    if (now >= rk_bucket_full_at(bucket)) return 0;
+    uint64_t from = rk_period_ms(bucket->period_ms), to = rk_period_ms(rate.period_ms);
+    uint64_t used = bucket->used;
+    if (from != to) used = used / from * to + divided_up(used % from * to, from);
+    used = min(used, rate.max * to); /* the rate may have been lowered */
+    return used - min(used, now > bucket->at_ms ? (now - bucket->at_ms) * rate.max : 0);
+}
+
+uint64_t rk_bucket_tokens(const struct rk_bucket *bucket, struct rk_rate rate, uint64_t now)
+{
+    return rate.max - divided_up(debt_of(bucket, rate, now), rk_period_ms(rate.period_ms));
+}
+
+bool rk_bucket_is_full(const struct rk_bucket *bucket, struct rk_rate rate, uint64_t now)
+{
+    return debt_of(bucket, rate, now) == 0;
+}
+
+void rk_bucket_take(struct rk_bucket *bucket, struct rk_rate rate, uint64_t now,
+                    uint64_t count)
+{
+    uint64_t used = debt_of(bucket, rate, now) + count * rk_period_ms(rate.period_ms);
+    *bucket = (struct rk_bucket){
+        .used = used,
+        .at_ms = now,
+        .period_ms = (uint32_t)rate.period_ms,
+        .fill_ms = rate.period_ms != 0 ? (uint32_t)divided_up(used, rate.max) : 0};
+}
+
+uint64_t rk_bucket_wake_at(const struct rk_bucket *bucket, struct rk_rate rate,
+                           uint64_t now)
+{
+    if (rate.max == 0) return 0;
+    uint64_t debt = debt_of(bucket, rate, now);
+    uint64_t allowed = (rate.max - 1) * rk_period_ms(rate.period_ms);
+    if (debt <= allowed) return 0;
+    uint64_t wait_ms =
+        min(divided_up(debt - allowed, rate.max), rk_bucket_full_at(bucket) - now);
+    return now + (wait_ms > WAKE_MIN_MS ? wait_ms : WAKE_MIN_MS);
+}
