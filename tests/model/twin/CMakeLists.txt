@@ -9,7 +9,7 @@ if(REDIS_SERVER)
         rk_test(test_redis_${name} SOURCES ../../unit/state/test_${name}.c
             DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)
     endforeach()
-    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c
+    rk_test(test_redis_queue_twin SOURCES test_queue_twin.c dice_controls.c
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 240)
     rk_test(test_redis_topic_endings SOURCES test_topic_endings.c
         DEPENDS rk_redis_twin LABELS twin TIMEOUT 120)

@@ -2,11 +2,10 @@
  * compares each answer. There is no model here; what either engine should say is tested
  * elsewhere.
  */
-#include "../../unit/state/data_bench.h"
+#include "dice.h"
 
 #include "api/contracts/outbox.h"
 #include "api/table.h"
-#include "base/random.h"
 #include "base/slot.h"
 
 #include <setjmp.h>
@@ -18,47 +17,7 @@
 
 #include <cmocka.h>
 
-enum { IDS_MAX = 256, BATCH = 4, STEPS = 1000, SEEDS = 8, SEQS = 600, LATE = 40 };
-
-static const char *const topics[] = {"a",      "b:{x}",      "c{x}",      "x",
-                                     "a/dead", "b:{x}/dead", "c{x}/dead", "none"};
-static const char *const names[] = {"k1", "k2", "k3"};
-
-/* What a run uses beside plain queues. A dead letter's size includes its ID, so DEAD_TOPICS
- * runs without bytes_max. */
-enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8, SETS = 16 };
-
-struct dice {
-    unsigned features;
-    uint64_t routes_version;
-    uint64_t unanswered; /* the seq of a request that will be retried, or 0 */
-    struct bench *bench;
-    struct rk_random random;
-    char ids[IDS_MAX][RK_DELIVERY_ID_SIZE]; /* of messages and deliveries, oldest go */
-    uint32_t id_count;
-    char data[32];
-};
-
-static uint64_t pick(struct dice *dice, uint64_t bound)
-{
-    return rk_random_below(&dice->random, bound);
-}
-
-static bool once_in(struct dice *dice, uint64_t times)
-{
-    return pick(dice, times) == 0;
-}
-
-static struct rk_slice any_topic(struct dice *dice)
-{
-    if ((dice->features & SETS) != 0 && !once_in(dice, 3)) return text_slice(topics[1]);
-    return text_slice(topics[once_in(dice, 4) ? pick(dice, 8) : pick(dice, 4)]);
-}
-
-static struct rk_slice any_name(struct dice *dice)
-{
-    return text_slice(names[pick(dice, 3)]);
-}
+enum { STEPS = 1000, SEEDS = 14, SEQS = 600, LATE = 40 };
 
 static void learn(struct dice *dice, struct rk_slice id)
 {
@@ -98,15 +57,6 @@ static void pass(struct dice *dice, uint64_t ms)
     bench_pass(bench, until - bench->now);
 }
 
-static struct rk_request request_of(struct dice *dice, enum rk_op op)
-{
-    struct rk_request request;
-    rk_request_init(&request, op);
-    request.topic = any_topic(dice);
-    RK_SET(&request, TOPIC);
-    return request;
-}
-
 static void any_message(struct dice *dice, struct rk_message_in *in,
                         struct rk_header *header)
 {
@@ -121,6 +71,14 @@ static void any_message(struct dice *dice, struct rk_message_in *in,
     if (once_in(dice, 4)) {
         in->unique_key = any_name(dice);
         in->unique_scope = (uint8_t)(1 + pick(dice, 3));
+    }
+    if ((dice->features & DEBOUNCE) != 0 && once_in(dice, 2)) {
+        in->unique_key = any_name(dice);
+        in->unique_scope = RK_UNIQUE_ACKED;
+        in->group = RK_SLICE_EMPTY;
+        in->replaces = true;
+        if (in->deliver_at == 0 && once_in(dice, 2))
+            in->delay_max_ms = in->delay_ms + 1 + pick(dice, 600);
     }
     if ((dice->features & TENANTS) != 0 && !once_in(dice, 4)) in->tenant = any_name(dice);
     if (!once_in(dice, (dice->features & RELAY) != 0 ? 2 : 4)) return;
@@ -143,8 +101,11 @@ static void do_publish(struct dice *dice)
         /* On Redis only, purging <topic>/dead frees the keys of messages that were
          * published there and then redriven. */
         if (rk_topic_base(request.topic).size != request.topic.size &&
-            messages[i].unique_scope != RK_UNIQUE_NONE)
+            messages[i].unique_scope != RK_UNIQUE_NONE) {
             messages[i].unique_scope = RK_UNIQUE_WINDOW;
+            messages[i].replaces = false;
+            messages[i].delay_max_ms = 0;
+        }
     }
     RK_SET(&request, MESSAGES);
     if ((dice->features & SETS) != 0 && !once_in(dice, 8)) {
@@ -212,6 +173,7 @@ static void do_consume(struct dice *dice)
     }
     request.group_batch = once_in(dice, 2);
     request.details = once_in(dice, 2);
+    if ((dice->features & DEBOUNCE) != 0) request.report_failures = once_in(dice, 2);
     call(dice, &request);
     if (dice->bench->reply.message_count != 0 && once_in(dice, 3))
         retry_later(dice, &request);
@@ -236,6 +198,9 @@ static void do_settle(struct dice *dice)
     uint32_t near = known < 12 || once_in(dice, 4) ? known : 12;
     ids[0] =
         text_slice(dice->ids[(dice->id_count - 1 - (uint32_t)pick(dice, near)) % IDS_MAX]);
+    /* Most interactions with debounce need a delivery that is still valid. */
+    for (int i = 0; i < 4 && (dice->features & DEBOUNCE) != 0 && ids[0].data[0] != 'd'; i++)
+        ids[0] = text_slice(dice->ids[(dice->id_count - 1 - pick(dice, near)) % IDS_MAX]);
     request.ids = (struct rk_strings){ids, 1};
     if (request.is_bulk && once_in(dice, 2)) ids[request.ids.count++] = ids[0];
     if (request.is_bulk) RK_SET(&request, IDS);
@@ -282,14 +247,6 @@ static void do_settle(struct dice *dice)
     call(dice, &request);
 }
 
-#define MAYBE(field, NAME, value)                                                          \
-    do {                                                                                   \
-        if (once_in(dice, 3)) {                                                            \
-            request.field = (value);                                                       \
-            RK_SET(&request, NAME);                                                        \
-        }                                                                                  \
-    } while (0)
-
 static void do_configure(struct dice *dice)
 {
     struct rk_request request = request_of(dice, RK_OP_QUEUE_CONFIGURE);
@@ -307,6 +264,12 @@ static void do_configure(struct dice *dice)
         MAYBE(in_flight_max, IN_FLIGHT_MAX, pick(dice, 2) * pick(dice, 8));
         MAYBE(rate_max, RATE_MAX, pick(dice, 2) * pick(dice, 8));
         MAYBE(tenant_in_flight_max, TENANT_IN_FLIGHT_MAX, pick(dice, 3));
+    }
+    if ((dice->features & CONTROLS) != 0)
+        MAYBE(rate_period_ms, RATE_PERIOD_MS, 1000 + pick(dice, 2) * pick(dice, 2000));
+    if ((dice->features & CONTROLS) != 0 && (dice->features & TENANT_RATES) != 0) {
+        MAYBE(tenant_rate_max, TENANT_RATE_MAX, pick(dice, 4));
+        MAYBE(tenant_rate_period_ms, TENANT_RATE_PERIOD_MS, any_tenant_period(dice));
     }
     call(dice, &request);
 }
@@ -507,6 +470,8 @@ static void limit_tenants(struct dice *dice, struct rk_slice topic)
     request.tenant_rate_max = 1 + pick(dice, 3);
     RK_SET(&request, TOPIC);
     RK_SET(&request, TENANT_RATE_MAX);
+    request.tenant_rate_period_ms = any_tenant_period(dice);
+    RK_SET(&request, TENANT_RATE_PERIOD_MS);
     (void)bench_call(dice->bench, &request);
 }
 
@@ -523,13 +488,20 @@ static void run(uint64_t seed)
                                  TENANTS,
                                  RELAY | DEAD_TOPICS,
                                  SETS | RELAY,
-                                 SETS | TENANTS | RELAY | DEAD_TOPICS};
+                                 SETS | TENANTS | RELAY | DEAD_TOPICS,
+                                 CONTROLS | TENANTS,
+                                 CONTROLS | TENANTS | TENANT_RATES,
+                                 CONTROLS | DEBOUNCE,
+                                 CONTROLS | DEBOUNCE | TENANTS | RELAY,
+                                 CONTROLS | DEBOUNCE | TENANTS | RELAY | DEAD_TOPICS,
+                                 CONTROLS | SETS | TENANTS | RELAY};
     dice->features = features[seed % SEEDS];
     for (int i = 0; i < 4 && (dice->features & TENANT_RATES) != 0; i++)
         limit_tenants(dice, text_slice(topics[i]));
     for (int step = 0; step < STEPS; step++) {
         uint64_t what = pick(dice, (dice->features & RELAY) != 0 ? 112 : 100);
         if ((dice->features & SETS) != 0 && once_in(dice, 4)) do_set(dice);
+        if ((dice->features & CONTROLS) != 0 && once_in(dice, 4)) do_control(dice);
         if (what >= 102) {
             do_relay(dice);
         } else if (what >= 100) {
@@ -576,7 +548,8 @@ static void test_one_answer_without_memory(void **state)
     (void)setenv("RUKUN_TWIN_FAILS", "1", 1);
     for (uint64_t seed = 2; seed <= 3; seed++)
         run(seed);
-    run(SEEDS - 1);
+    run(7);
+    run(11);
     (void)unsetenv("RUKUN_TWIN_FAILS");
 }
 

@@ -41,8 +41,9 @@ struct twin {
     uint32_t number_count;
     uint64_t history; /* the store's, learnt from its ids */
     uint64_t calls;
-    int64_t integer; /* the response to the last command */
-    uint64_t failed; /* for want of memory */
+    int64_t integer;    /* the response to the last command */
+    uint64_t failed;    /* for want of memory */
+    char position[128]; /* the store's `after` in the last selection */
 };
 
 static struct twin *twin;
@@ -409,6 +410,20 @@ static void returns_across(const struct bench *bench, struct rk_request *request
     request->messages = messages;
 }
 
+static bool has_position(const struct rk_request *request)
+{
+    if (request->op == RK_OP_QUEUE_GROUPS) return true;
+    return request->op != RK_OP_QUEUE_CONTROLS && rk_request_has_selector(request);
+}
+
+/* Positions are opaque. Each engine continues from its own. */
+static void position_across(const struct rk_reply *expected, struct rk_reply *reply)
+{
+    (void)snprintf(twin->position, sizeof(twin->position), "%.*s", (int)reply->after.size,
+                   reply->after.size != 0 ? (const char *)reply->after.data : "");
+    if (reply->after.size != 0 && expected->after.size != 0) reply->after = expected->after;
+}
+
 /* Texts that are no ids are refused before either engine: their lines are left out. */
 static void request_across(const struct bench *bench, struct rk_request *request)
 {
@@ -422,6 +437,8 @@ static void request_across(const struct bench *bench, struct rk_request *request
     if (RK_HAS(request, ID)) request->id = count > 0 ? ids[0] : request->id;
     request->incarnation = twin_incarnation(request->incarnation);
     if (request->op == RK_OP_DELIVER) returns_across(bench, request);
+    if (has_position(request) && request->after.size != 0)
+        request->after = rk_slice_of_string(twin->position);
     if (request->op != RK_OP_QUEUE_PEEK && request->op != RK_OP_QUEUE_JOB) return;
     request->id = id_across(bench, request->id, 0);
     request->after = id_across(bench, request->after, 0);
@@ -443,6 +460,8 @@ static void reply_across(const struct bench *bench, struct rk_reply *reply)
     }
     for (uint32_t i = 0; i < reply->result_count; i++)
         reply->results[i].id = id_across(bench, reply->results[i].id, 1);
+    for (uint32_t i = 0; i < reply->group_count; i++)
+        reply->groups[i].id = id_across(bench, reply->groups[i].id, 1);
     if (reply->op == RK_OP_QUEUE_PEEK) reply->after = id_across(bench, reply->after, 1);
 }
 
@@ -645,6 +664,11 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     for (uint32_t i = 0;
          has_message_ids(reply) && i < reply->ids.count && i < twin->reply.ids.count; i++)
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
+    /* These may be the first to name a relayed message. */
+    if (reply->op == RK_OP_QUEUE_JOB && reply->id.size != 0 && twin->reply.id.size != 0)
+        twin_learn(reply->id, twin->reply.id);
+    for (uint32_t i = 0; i < reply->group_count && i < twin->reply.group_count; i++)
+        twin_learn(reply->groups[i].id, twin->reply.groups[i].id);
     twin_outbox_reply(reply, &twin->reply, &twin->arena);
     twin_sets_reply(reply, &twin->reply, &twin->arena);
     if (request->op == RK_OP_SETS_RECLAIM) twin->reply.count = reply->count; /* bytes */
@@ -653,6 +677,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
         (request->set_state != 0 || request->search.size != 0))
         twin->reply.after = reply->after;
     reply_across(bench, &twin->reply);
+    if (has_position(request)) position_across(reply, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);
     forgive_peek(&expected, &twin->reply);

@@ -174,8 +174,9 @@ void twin_outbox_reply(const struct rk_reply *expected, struct rk_reply *reply,
     if (known.has_delivered && reply->message_count == expected->message_count) {
         for (uint32_t i = 0; i < reply->message_count; i++)
             twin_learn(expected->messages[i].message_id, reply->messages[i].message_id);
+        struct rk_delivery_id id;
         if (reply->op == RK_OP_QUEUE_PEEK && reply->after.size != 0 &&
-            expected->after.size != 0)
+            rk_delivery_id_parse(&id, expected->after) == RK_OK)
             twin_learn(expected->after, reply->after);
     }
     for (uint32_t i = 0; i < reply->outbox_count && i < expected->outbox_count; i++)

@@ -19,7 +19,9 @@ struct workload {
     uint32_t topic_count, key_count, batch_max, body_max, spill_max, time_scale_ms;
     /* Percent of the messages with each option. */
     uint32_t delayed, expiring, prioritized, grouped, with_tenant, unique, with_headers;
-    uint32_t limited; /* percent of the settings that hold messages back */
+    uint32_t limited;   /* percent of the settings that hold messages back */
+    uint32_t debounced; /* percent of the unique keys */
+    bool has_progress;
     uint64_t serial;
 };
 
@@ -90,6 +92,21 @@ static void add_ids(struct workload *work, struct rk_request *request,
             text(work, "%s", chance(twins, 80) ? id_at(ids, age + i) : any_id(work, ids));
 }
 
+static struct rk_slice any_group(struct workload *work)
+{
+    return text(work, "g%" PRIu64, below(work->twins, work->key_count));
+}
+
+static struct rk_slice any_tenant(struct workload *work)
+{
+    return text(work, "t%" PRIu64, below(work->twins, 1 + work->key_count % 7));
+}
+
+static struct rk_slice any_key(struct workload *work)
+{
+    return text(work, "u%" PRIu64, below(work->twins, work->key_count));
+}
+
 static struct rk_message_in any_message(struct workload *work)
 {
     static struct rk_header header = {{(const uint8_t *)"h", 1}, {(const uint8_t *)"v", 1}};
@@ -103,15 +120,20 @@ static struct rk_message_in any_message(struct workload *work)
     if (chance(twins, work->delayed)) in.delay_ms = any_duration(work);
     if (chance(twins, work->expiring)) in.ttl_ms = 4 * any_duration(work);
     if (chance(twins, work->prioritized)) in.priority = (uint8_t)ONE_OF(twins, 1, 5, 9);
-    if (chance(twins, work->grouped))
-        in.group = text(work, "g%" PRIu64, below(twins, work->key_count));
-    if (chance(twins, work->with_tenant))
-        in.tenant = text(work, "t%" PRIu64, below(twins, 1 + work->key_count % 7));
+    if (chance(twins, work->grouped)) in.group = any_group(work);
+    if (chance(twins, work->with_tenant)) in.tenant = any_tenant(work);
     if (chance(twins, work->with_headers)) in.headers = (struct rk_headers){&header, 1};
     if (chance(twins, work->unique)) {
         in.unique_key = text(work, "u%" PRIu64, below(twins, 20 * work->key_count));
         in.unique_scope =
             (uint8_t)ONE_OF(twins, RK_UNIQUE_QUEUED, RK_UNIQUE_ACKED, RK_UNIQUE_WINDOW);
+    }
+    if (in.unique_key.size != 0 && chance(twins, work->debounced)) {
+        in.unique_key = any_key(work);
+        in.unique_scope = RK_UNIQUE_ACKED;
+        in.group = RK_SLICE_EMPTY;
+        in.replaces = true;
+        if (chance(twins, 50)) in.delay_max_ms = in.delay_ms + any_duration(work);
     }
     if (chance(twins, work->unique / 4))
         in.publish_id = text(work, "p%" PRIu64, below(twins, 20 * work->key_count));
@@ -173,6 +195,7 @@ static void settle(struct workload *work)
         RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_PROGRESS, RK_OP_QUEUE_RETURN);
     struct rk_request request = request_on(op, (struct rk_slice){0});
     add_ids(work, &request, &twins->deliveries);
+    work->has_progress |= op == RK_OP_QUEUE_PROGRESS;
     if (op == RK_OP_QUEUE_PROGRESS || (op == RK_OP_QUEUE_ACK && chance(twins, 30)))
         request.value = (struct rk_value){RK_SLICE_LITERAL("7"), RK_ENCODING_JSON};
     if (op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_EXTEND)
@@ -257,6 +280,9 @@ static void administer(struct workload *work)
     enum rk_op op =
         (enum rk_op)ONE_OF(twins, RK_OP_QUEUE_PURGE, RK_OP_QUEUE_DROP, RK_OP_QUEUE_PAUSE,
                            RK_OP_QUEUE_RESUME, RK_OP_QUEUE_RESUME, RK_OP_QUEUE_RESUME);
+    /* A drop takes an object ID if job records outlast its first step. Progress records end
+     * with their messages, which the twins sweep in a different order. */
+    if (op == RK_OP_QUEUE_DROP && work->has_progress) op = RK_OP_QUEUE_PURGE;
     struct rk_request request = request_on(op, any_topic(work, 15));
     request.dead = op == RK_OP_QUEUE_PURGE && chance(twins, 30);
     twins_call(twins, &request);
@@ -287,6 +313,41 @@ static void read_job(struct workload *work)
     request.id = rk_slice_of_string(id);
     twins_call(work->twins, &request);
     compare_message_topic(work->twins, id);
+}
+
+static void control(struct workload *work)
+{
+    struct twins *twins = work->twins;
+    enum rk_op op = (enum rk_op)ONE_OF(
+        twins, RK_OP_QUEUE_PLAN, RK_OP_QUEUE_PAUSE, RK_OP_QUEUE_RESUME, RK_OP_QUEUE_RESUME,
+        RK_OP_QUEUE_REMOVE, RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_PEEK, RK_OP_QUEUE_GROUPS);
+    struct rk_request request = request_on(op, any_topic(work, 15));
+    if (op == RK_OP_QUEUE_PLAN || (op != RK_OP_QUEUE_GROUPS && chance(twins, 50))) {
+        request.tenant = any_tenant(work);
+        RK_SET(&request, BY_TENANT);
+    } else if (op != RK_OP_QUEUE_GROUPS) {
+        request.group = any_group(work);
+        RK_SET(&request, BY_GROUP);
+    }
+    if (op == RK_OP_QUEUE_PLAN) {
+        request.in_flight_max = below(twins, 4);
+        request.rate_max = chance(twins, 50) ? 0 : 1 + below(twins, 20);
+        request.rate_period_ms = request.rate_max != 0 ? ONE_OF(twins, 1000, 60000) : 0;
+    } else if (op == RK_OP_QUEUE_PAUSE) {
+        request.for_ms = chance(twins, 30) ? 0 : any_duration(work);
+    } else if (op != RK_OP_QUEUE_RESUME) {
+        request.limit = ONE_OF(twins, 1, 7, RK_BATCH_MAX);
+    }
+    twins_call(twins, &request);
+}
+
+static void find_by_key(struct workload *work)
+{
+    enum rk_op op = chance(work->twins, 30) ? RK_OP_QUEUE_DELETE : RK_OP_QUEUE_JOB;
+    struct rk_request request = request_on(op, any_topic(work, 0));
+    request.unique_key = any_key(work);
+    RK_SET(&request, BY_KEY);
+    twins_call(work->twins, &request);
 }
 
 static void read_statistics(struct workload *work)
@@ -385,16 +446,17 @@ static const struct step {
     {deliver, 5, true},      {delete_messages, 5, true}, {redrive, 6, true},
     {configure, 3, true},    {set_dead_topic, 1, true},  {administer, 2, true},
     {retry, 4, true},        {compact, 5, true},         {restart, 1, true},
-    {consume_late, 5, true}, {read_and_trim, 6, true},
+    {consume_late, 5, true}, {read_and_trim, 6, true},   {control, 12, true},
+    {find_by_key, 3, true},
 };
 enum { STEP_KINDS = sizeof(steps) / sizeof(*steps) };
 
 static void pick_options(struct workload *work)
 {
     struct twins *twins = work->twins;
-    uint32_t *const percents[] = {&work->delayed,     &work->expiring, &work->prioritized,
-                                  &work->grouped,     &work->unique,   &work->with_tenant,
-                                  &work->with_headers};
+    uint32_t *const percents[] = {&work->delayed,      &work->expiring, &work->prioritized,
+                                  &work->grouped,      &work->unique,   &work->with_tenant,
+                                  &work->with_headers, &work->debounced};
     for (size_t i = 0; i < sizeof(percents) / sizeof(*percents); i++)
         *percents[i] = ONE_OF(twins, 0, 0, 10, 50, 100);
     work->limited = ONE_OF(twins, 0, 0, 10, 40);
