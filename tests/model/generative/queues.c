@@ -2,6 +2,7 @@
 #include "generative.h"
 
 #include "api/contracts/dead_letter.h"
+#include "api/contracts/debounce.h"
 #include "base/hash.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/cold/cold.h"
@@ -21,6 +22,27 @@ static uint64_t count_in_flight(const struct rk_topic *topic, const struct rk_sl
     return count;
 }
 
+/* From the topic's table of controls, and not from the tenant's link to it. */
+static struct rk_limits limits_of(const struct rk_topic *topic, struct rk_slice tenant)
+{
+    const struct rk_control *control = rk_control_of_tenant(topic, tenant);
+    const struct rk_topic_settings *settings = &topic->settings;
+    struct rk_limits limits = control != NULL ? control->plan : (struct rk_limits){0};
+    if (limits.in_flight_max == 0) limits.in_flight_max = settings->tenant_in_flight_max;
+    if (limits.rate.max == 0)
+        limits.rate =
+            (struct rk_rate){settings->tenant_rate_max, settings->tenant_rate_period_ms};
+    return limits;
+}
+
+static bool is_paused(struct rk_ref ref, struct rk_slice tenant)
+{
+    const struct rk_topic *topic = rk_ref_topic(ref);
+    const struct rk_control *control = rk_control_of_tenant(topic, tenant);
+    return (control != NULL && control->is_paused) ||
+           (rk_ref_group(ref) != NULL && rk_group_is_paused(topic, *rk_ref_group(ref)));
+}
+
 /* --- around each delivery */
 
 void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine *machine,
@@ -30,7 +52,8 @@ void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine 
     struct rk_request request;
     struct rk_arena arena;
     watch->topic = NULL;
-    if (op == RK_OP_QUEUE_CONFIGURE || op == RK_OP_QUEUE_DROP) watch->meter_count = 0;
+    if (op == RK_OP_QUEUE_CONFIGURE || op == RK_OP_QUEUE_PLAN || op == RK_OP_QUEUE_DROP)
+        watch->meter_count = 0;
     if (op != RK_OP_QUEUE_CONSUME) return;
     rk_arena_init(&arena);
     if (rk_request_decode(&request, encoded, &arena) == RK_OK)
@@ -40,9 +63,10 @@ void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine 
 }
 
 /* GCRA, which is a different algorithm from the machine's. */
-static void check_rate(struct delivery_watch *watch, uint64_t key, uint64_t rate,
+static void check_rate(struct delivery_watch *watch, uint64_t key, struct rk_rate limit,
                        uint64_t now)
 {
+    uint64_t rate = limit.max, period_ms = rk_period_ms(limit.period_ms);
     uint32_t at = 0;
     while (at < watch->meter_count && watch->meters[at].key != key)
         at++;
@@ -50,8 +74,8 @@ static void check_rate(struct delivery_watch *watch, uint64_t key, uint64_t rate
     if (at == watch->meter_count)
         watch->meters[watch->meter_count++] = (struct meter){key, 0};
     uint64_t *due = &watch->meters[at].due;
-    *due = (*due > now * rate ? *due : now * rate) + 1000;
-    if (*due > (now + 1000) * rate) fail("deliveries exceed a rate limit");
+    *due = (*due > now * rate ? *due : now * rate) + period_ms;
+    if (*due > (now + period_ms) * rate) fail("deliveries exceed a rate limit");
 }
 
 /* Within a response, the messages of a group are its oldest, in order and without gaps. */
@@ -92,12 +116,19 @@ void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply
         fail("a consume exceeds in_flight_max");
     for (uint32_t i = 0; i < reply->message_count; i++) {
         const struct rk_slice *tenant = &reply->messages[i].tenant;
-        check_rate(watch, topic->object.id, limits.rate_max, now);
-        check_rate(watch, rk_hash_seeded(*tenant, topic->object.id), limits.tenant_rate_max,
-                   now);
-        if (limits.tenant_in_flight_max != 0 && topic->message_count <= SCAN_MAX &&
-            count_in_flight(topic, tenant) > limits.tenant_in_flight_max)
-            fail("a consume exceeds tenant_in_flight_max");
+        const struct rk_limits own = limits_of(topic, *tenant);
+        struct rk_message *message = (void *)(uintptr_t)reply->messages[i].blob;
+        if (is_paused((struct rk_ref){.hot = message}, *tenant) || topic->is_paused)
+            fail("a paused message is delivered");
+        if (rk_group_is_hidden(rk_message_group(message)) && message->group != NULL &&
+            rk_group_next(topic, message->group->digest, 0).hot != message)
+            fail("debounced deliveries overlap");
+        check_rate(watch, topic->object.id,
+                   (struct rk_rate){limits.rate_max, limits.rate_period_ms}, now);
+        check_rate(watch, rk_hash_seeded(*tenant, topic->object.id), own.rate, now);
+        if (own.in_flight_max != 0 && topic->message_count <= SCAN_MAX &&
+            count_in_flight(topic, tenant) > own.in_flight_max)
+            fail("a consume exceeds the in_flight_max of a tenant");
     }
 }
 
@@ -115,12 +146,13 @@ static bool is_blocked_by_group(struct rk_ref ref)
 
 static bool is_deliverable(struct rk_ref ref, const struct rk_tenant *tenant)
 {
-    const struct rk_topic_settings *limits = &tenant->flow->topic->settings;
-    if (rk_ref_state(ref) != RK_MESSAGE_READY || is_blocked_by_group(ref)) return false;
-    if (limits->tenant_rate_max != 0 && tenant->is_throttled) return false;
-    return limits->tenant_in_flight_max == 0 ||
-           count_in_flight(rk_ref_topic(ref), &tenant->node.key) <
-               limits->tenant_in_flight_max;
+    const struct rk_limits limits = limits_of(rk_ref_topic(ref), tenant->node.key);
+    if (rk_ref_state(ref) != RK_MESSAGE_READY || is_blocked_by_group(ref) ||
+        is_paused(ref, tenant->node.key))
+        return false;
+    if (limits.rate.max != 0 && tenant->is_throttled) return false;
+    return limits.in_flight_max == 0 ||
+           count_in_flight(rk_ref_topic(ref), &tenant->node.key) < limits.in_flight_max;
 }
 
 static const struct rk_lane *lane_of(struct rk_ref ref)
@@ -192,7 +224,10 @@ static void check_tenants(const struct rk_topic *topic)
     if (count != topic->message_count || bytes != topic->bytes ||
         active != topic->flow->active_count)
         fail("the tenants do not add up to their topic");
-    if (topic->flow->named_count == 0 && !rk_flow_has_limits(topic))
+    bool has_periods =
+        (topic->settings.rate_period_ms | topic->settings.tenant_rate_period_ms) != 0;
+    if (topic->flow->named_count == 0 && !rk_flow_has_limits(topic) && !has_periods &&
+        !rk_timer_is_armed(&topic->flow->object))
         fail("a topic without tenants and limits still pays for them");
 }
 

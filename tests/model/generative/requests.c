@@ -129,9 +129,11 @@ static struct rk_slice draw_text(struct generator *generator,
     case RK_FIELD_PEER:
     case RK_FIELD_HTTP:
     case RK_FIELD_RPC: return copy(generator, "localhost:1");
+    case RK_FIELD_BY_TENANT:
     case RK_FIELD_TENANT: count = 4; break;
     case RK_FIELD_KEY:
     case RK_FIELD_PUBLISH_ID:
+    case RK_FIELD_BY_KEY:
     case RK_FIELD_UNIQUE_KEY: count *= ONE_OF(random, 2, 30); break;
     default: break;
     }
@@ -259,6 +261,28 @@ static bool is_given(struct generator *generator, const struct rk_field_rule *ru
     return rk_hash_mix(generator->subject ^ generator->salt, rule->field) % 100 < percent;
 }
 
+static void draw_unique(struct generator *generator, const struct rk_request *request,
+                        struct rk_message_in *message)
+{
+    const struct rk_field_rule *key = &rk_rules_unique.rules[0];
+    message->unique_key = draw_text(generator, request, key);
+    message->unique_scope = (uint8_t)(1 + below(generator->random, 3));
+    message->replaces =
+        rk_machine_version(generator->machine) >= RK_CONTROLS_VERSION &&
+        chance(generator->random, generator->presence[RK_FIELD_UNIQUE_REPLACE]);
+    if (message->replaces && chance(generator->random, 50))
+        message->delay_max_ms = ONE_OF(generator->random, 100, 200000);
+}
+
+/* Removes what a debounced message cannot have. */
+static void reconcile(struct rk_message_in *message)
+{
+    if (!message->replaces) return;
+    message->unique_scope = RK_UNIQUE_ACKED;
+    message->group = message->jobset = RK_SLICE_EMPTY;
+    if (message->delay_ms > message->delay_max_ms) message->delay_max_ms = 0;
+}
+
 /* A field that is no list of objects. `base` is one of `count` objects of its kind. */
 static void draw_field(struct generator *generator, struct rk_request *request,
                        const struct rk_field_rule *rule, void *base, size_t count)
@@ -285,8 +309,7 @@ static void draw_field(struct generator *generator, struct rk_request *request,
             if (is_given(generator, &rules.rules[i]))
                 draw_field(generator, request, &rules.rules[i], *message, 2);
     } else if (info->kind == RK_KIND_UNIQUE) {
-        for (uint32_t i = 0; i < rk_rules_unique.count; i++)
-            draw_field(generator, request, &rk_rules_unique.rules[i], base, count);
+        draw_unique(generator, request, base);
     } else {
         fail("the generator cannot draw the field %s", info->name);
     }
@@ -298,11 +321,13 @@ static void draw_messages(struct generator *generator, struct rk_request *reques
     request->message_count = count;
     request->messages =
         must(rk_arena_calloc(&generator->arena, count, sizeof(*request->messages)));
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         for (uint32_t j = 0; j < rules.count; j++)
             if (is_given(generator, &rules.rules[j]))
                 draw_field(generator, request, &rules.rules[j], &request->messages[i],
                            count - i);
+        reconcile(&request->messages[i]);
+    }
 }
 
 /* Consecutive names, because a lock must not be named twice. */
@@ -351,6 +376,7 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
     const struct rk_op_info *op = rk_op_info(request->op);
     uint32_t form = chance(generator->random, 25 + generator->bulk_percent / 2), forms = 0;
     if (request->op == RK_OP_QUEUE_CONSUME) form = 0; /* the broker resolves `topics` */
+    if (request->op == RK_OP_QUEUE_DELETE && chance(generator->random, 15)) form = 2;
     if (request->op == RK_OP_SCHEDULE_SET)
         draw_messages(generator, request, rk_rules_message, 1);
     for (uint32_t i = 0; i < op->rule_count; i++) {
@@ -360,7 +386,9 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
         bool is_value = request->op == RK_OP_CACHE_PUT && rule->field == RK_FIELD_VALUE;
         if (request->entry_count != 0 && rule->excludes == RK_PARTNER(ENTRIES)) continue;
         if (is_form ? forms++ != form : !is_value && !is_given(generator, rule)) continue;
-        if (is_form) request->is_bulk = form == 1 && request->op != RK_OP_SCHEDULE_SET;
+        if (is_form)
+            request->is_bulk =
+                form == 1 && kind != RK_KIND_TEXT && request->op != RK_OP_SCHEDULE_SET;
         if (rk_field_owner(rule->field) == RK_OWNER_MESSAGE) {
             if (is_form) draw_messages(generator, request, rk_rules_message, 1);
             continue;
