@@ -81,6 +81,7 @@ struct cli {
     bool is_yes;
     bool is_forced;
     bool forwards_signal;
+    bool is_following;
     bool reports_duplicate;
     const char *cron; /* of a schedule */
     const char *timezone;

@@ -29,8 +29,8 @@ const struct manual_entry manual_exit_codes[] = {
      "The request was rejected, a cache key was not found, a `queue run` command failed, "
      "`doctor` found an error, or the output could not be written."},
     {"2", "`migrate` was given invalid arguments."},
-    {"3", "The job of `queue job --wait` is a dead letter or was removed, or the set of "
-          "`jobset info --wait` did not succeed."},
+    {"3", "The job of `queue job --wait` or `--follow` is a dead letter or was removed, or "
+          "the set of `jobset info --wait` did not succeed."},
     {"64", "Invalid command line, setting or value."},
     {"69", "No node could be reached, or the cluster is unavailable."},
     {"75", "The lock is held, no message was available, `limit take` was denied, a node "

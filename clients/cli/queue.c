@@ -457,8 +457,8 @@ const struct cli_command cli_queue_commands[] = {
      CLI_BIT(DELAY), 1, 1000, false, cli_queue_snooze},
     {"queue", "cancel", "ID ...", "cancel jobs, even running ones", 0, 1, 1000, false,
      cli_queue_cancel},
-    {"queue", "job", "ID", "show the state and history of a message", CLI_BIT(WAIT), 1, 1,
-     false, cli_queue_job},
+    {"queue", "job", "ID", "show the state and history of a message",
+     CLI_BIT(WAIT) | CLI_BIT(FOLLOW), 1, 1, false, cli_queue_job},
     {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER) | CLI_BIT(TIMEOUT) |

@@ -167,22 +167,48 @@ end
 local ended_states = set("done", "dead", "removed", "complete", "cancelled", "expired")
 local outages = set("unavailable", "connect", "unknown_outcome", "not_leader", "dropped")
 
--- A node can respond before the time is up, and an outage can outlast one request. A client with
--- `long_poll` decides how a request is sent.
-local function wait_for_end(client, operation, fields, timeout_ms, now)
-    local ends = timeout_ms and now() + timeout_ms / 1000 or math.huge
+-- Repeats a long poll until is_final(response), or until the time `ends`. A node can respond before
+-- the time is up, and an outage can outlast one request. A client with `long_poll` decides how a
+-- request is sent.
+local function wait_until(is_final, client, operation, fields, ends, now)
     local function request() return client:call(operation, fields) end
     local send = client.long_poll or function() return request() end
     while true do
         local began = now()
         local seconds = math.min(math.max(ends - began, 0), WAIT_SECONDS_MAX)
-        fields.wait_ms = seconds > 0 and math.ceil(seconds * 1000) or nil
+        fields.wait_ms = seconds > 0 and math.ceil(seconds * 1000) or fields.after_revision and 1
         local status, message, code, details = send(ends, request)
-        if status and (ended_states[status.state] or now() >= ends) then return status end
+        if status and (is_final(status) or now() >= ends) then return status end
         if not status and not (outages[code] and began + seconds <= now() and now() < ends) then
             return nil, message, code, details
         end
     end
+end
+
+local function has_ended(status) return ended_states[status.state] end
+
+local function end_of(timeout_ms, now)
+    return timeout_ms and now() + timeout_ms / 1000 or math.huge
+end
+
+local function wait_for_end(client, operation, fields, timeout_ms, now)
+    return wait_until(has_ended, client, operation, fields, end_of(timeout_ms, now), now)
+end
+
+-- The status after `last`, nothing if the job is gone, or nil, message, code, details.
+local function next_update(queue, id, last, ends, now)
+    if not last.revision then
+        return nil, "updates: the node reports no revision; upgrade all nodes", "unsupported"
+    end
+    local function has_changed(status) return status.revision ~= last.revision end
+    local fields = { topic = queue.topic, id = id, after_revision = last.revision }
+    local status, message, code, details =
+        wait_until(has_changed, queue.client, "queue.job", fields, ends, now)
+    if code == "not_found" then return nil end
+    if status and not has_changed(status) then
+        return nil, "job " .. id .. " is still " .. status.state, "wait_timeout"
+    end
+    return status, message, code, details
 end
 
 --- The holders and waiters of a lock. A holder has owner, fence, session_name and granted_at.
@@ -318,6 +344,25 @@ function jobs.extend_queue(class, now)
     function class:wait(id, timeout)
         return wait_for_end(self.client, "queue.job", { topic = self.topic, id = id },
                             options_of.wait(timeout, "timeout"), now)
+    end
+
+    --- An iterator over the job's status, now and whenever its state, attempts or progress change,
+    --- until it has ended. Without keep_ms, an ack or a removal ends the loop without a status.
+    --- After an error or `timeout` seconds, it yields false, message, code, and then ends.
+    function class:updates(id, timeout)
+        local ends, last = end_of(options_of.wait(timeout, "timeout"), now), nil
+        return function()
+            if last == false or last and has_ended(last) then return nil end
+            local status, message, code, details
+            if last then
+                status, message, code, details = next_update(self, id, last, ends, now)
+            else
+                status, message, code, details = self:status(id)
+            end
+            last = status or false
+            if status or not message then return status end
+            return false, message, code, details
+        end
     end
 end
 

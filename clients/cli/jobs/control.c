@@ -2,10 +2,12 @@
 #include "cli/cli.h"
 
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/secrets/stderr.h"
 #include "cli/terminal/progress.h"
+#include "cli/terminal/screen.h"
 
 /* Like an item of `results` in the API. An ID that is not UTF-8 is left out. */
 static void print_result(const struct cli *cli, const char *id, const char *field,
@@ -62,8 +64,63 @@ static int print_job(struct cli *cli)
     return cli_call_with(cli, "queue.job", &id, 1);
 }
 
+static int exit_code_of(const rukun_job *job)
+{
+    if (!job->has_ended) return EXIT_BUSY;
+    return strcmp(job->state, "done") == 0 ? EXIT_DONE : EXIT_JOB_FAILED;
+}
+
+struct follower {
+    const struct cli *cli;
+    int code; /* of the latest status */
+};
+
+/* It keeps the text of the value, because parsing could round a number. */
+static void print_value(const struct cli *cli, const char *name, const rukun_message *value)
+{
+    if (value->data == NULL || value->encoding != RUKUN_JSON) return;
+    printf(cli->is_json ? ",\"%s\":" : "  %s ", name);
+    screen_write(value->data, value->size);
+}
+
+static rukun_status print_update(const rukun_job *job, void *context)
+{
+    struct follower *follower = context;
+    const struct cli *cli = follower->cli;
+    printf(cli->is_json ? "{\"state\":\"%s\",\"attempts\":%u" : "%s  attempts %u",
+           job->state, (unsigned)job->attempts);
+    print_value(cli, "progress", &job->progress);
+    print_value(cli, "result", &job->result);
+    json_t *text = job->reason != NULL ? json_string(job->reason) : NULL;
+    char *reason = json_dumps(text, JSON_ENCODE_ANY);
+    print_value(cli, "reason",
+                &(rukun_message){reason, reason != NULL ? strlen(reason) : 0, RUKUN_JSON});
+    free(reason);
+    json_decref(text);
+    printf(cli->is_json ? "}\n" : "\n");
+    follower->code = exit_code_of(job);
+    return fflush(stdout) == 0 ? RUKUN_OK : RUKUN_EIO;
+}
+
+static int follow_job(struct cli *cli)
+{
+    struct follower follower = {cli, EXIT_DONE};
+    if (cli_client(cli, &follower.code) == NULL) return follower.code;
+    rukun_error err;
+    rukun_error_init(&err);
+    rukun_status status = rukun_queue_updates(cli->client, cli->arguments[0], cli->wait_ms,
+                                              print_update, &follower, &err);
+    if (status == RUKUN_ETIMEOUT) return EXIT_BUSY;
+    if (status != RUKUN_OK) return cli_fail(&err);
+    if (follower.code != EXIT_BUSY) return follower.code;
+    fprintf(rk_stderr(), "rukun: the job was acked or removed; to learn which, run rukun "
+                         "queue configure TOPIC --keep 1h\n");
+    return EXIT_ERROR;
+}
+
 int cli_queue_job(struct cli *cli)
 {
+    if (cli->is_following) return follow_job(cli);
     if (!CLI_HAS(cli, WAIT)) return print_job(cli);
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
@@ -75,10 +132,7 @@ int cli_queue_job(struct cli *cli)
         rukun_queue_wait(&list, cli->client, cli->arguments[0], cli->wait_ms, &err);
     progress_end();
     if (status != RUKUN_OK) return cli_fail(&err);
-    const rukun_job *job = rukun_list_job(list);
-    int outcome = !job->has_ended                   ? EXIT_BUSY
-                  : strcmp(job->state, "done") == 0 ? EXIT_DONE
-                                                    : EXIT_JOB_FAILED;
+    int outcome = exit_code_of(rukun_list_job(list));
     rukun_list_free(list);
     code = print_job(cli);
     return code != EXIT_DONE ? code : outcome;

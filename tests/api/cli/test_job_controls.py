@@ -31,6 +31,26 @@ def test_the_exit_code_of_a_wait_tells_how_the_job_ended(shell, topic, verb, sta
     assert returned == code and state in output
 
 
+@pytest.mark.parametrize("is_dead, code, last", [
+    (False, 0, 'done  attempts 1  progress {"page":1}  result "a.csv"'),
+    (True, 3, 'dead  attempts 1  progress {"page":1}  reason "no paper"')])
+def test_following_prints_each_change(shell, topic, is_dead, code, last):
+    message = publish(shell, topic)
+    early = shell.run("rukun", "queue", "job", message, "--follow", "--wait", "50ms", "-o", "json")
+    assert (early.returncode, early.stdout) == (75, '{"state":"ready","attempts":0}\n')
+    following = shell.start("rukun", "queue", "job", message, "--follow")
+    assert following.stdout.readline() == "ready  attempts 0\n"
+    delivery = consume(shell, topic)
+    assert following.stdout.readline() == "in_flight  attempts 1\n"
+    shell.call("queue.progress", id=delivery, value={"page": 1})
+    assert following.stdout.readline() == 'in_flight  attempts 1  progress {"page":1}\n'
+    if is_dead:
+        shell.call("queue.nack", id=delivery, dead=True, reason="no paper")
+    else:
+        shell.call("queue.ack", id=delivery, value="a.csv")
+    assert finish(following)[:2] == (code, last + "\n")
+
+
 def test_snooze_and_cancel(shell, topic):
     message = publish(shell, topic)
     delivery = consume(shell, topic)

@@ -89,6 +89,7 @@ UNOBSERVED = {
         "lock once --quiet", "queue purge --yes", "queue redrive --yes", "top --once"],
     "it sets how long the command repeats a request": [
         "lock once --wait", "limit take --wait", "top --every", "bench --duration",
+        "queue job --follow",
         *(f"cluster {verb} --wait"
           for verb in ("add", "promote", "remove", "replace", "can-stop"))],
     "it acts on stored data": [

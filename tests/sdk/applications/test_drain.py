@@ -91,6 +91,18 @@ def test_the_jobs_of_a_paused_or_omitted_topic_stay(app, topic):
     assert [app.client.queue(name).info()["ready"] for name in names] == [1, 1]
 
 
+def test_the_jobs_of_a_paused_tenant_stay_and_a_rate_limit_is_awaited(app, topic):
+    runs, queue = [], app.client.queue(topic)
+    app.handler(topic)(lambda job: runs.append(job.data))
+    queue.configure(rate_max=20)
+    queue.publish("paused", tenant="acme", group="g")
+    queue.publish("behind it", tenant="globex", group="g")
+    queue.publish_many(range(22), tenant="globex")
+    app.client.call("queue.pause", topic=topic, tenant="acme")
+    drain(app)
+    assert sorted(runs) == list(range(22))
+
+
 def test_a_job_that_never_ends_raises(app, topic):
     runs = []
 

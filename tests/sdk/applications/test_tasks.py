@@ -75,7 +75,9 @@ def test_both_sides_get_objects_and_the_cluster_has_plain_json(connect, task, ha
         "at": "2027-01-05T00:00:00Z", "lines": [{"sku": str(uuid.UUID(int=1)), "price": 2.5}]}
     with pytest.raises(TimeoutError, match="is still ready"):
         ticket.result(timeout=0)
+    assert next(updates := ticket.updates()).state == "ready"
     drain(app)
+    assert [status.result for status in updates] == [ticket.result()]
     assert ticket.result() == task.ticket(connect(), ticket.id).result() == Invoice(totalDue=2.5)
     assert app.client.call("queue.job", id=ticket.id)["result"] == {"totalDue": 2.5, "note": ""}
 
@@ -88,6 +90,7 @@ def test_an_asyncio_client_gets_an_async_ticket(app, task):
         assert await cancelled.cancel()
         await asyncio.to_thread(drain, app)
         assert (await kept.status()).result == await kept.result() == Invoice(totalDue=2.5)
+        assert [status.result async for status in kept.updates()] == [Invoice(totalDue=2.5)]
         with pytest.raises(rukun.JobFailed, match="is removed"):
             await cancelled.result()
     asyncio.run(main())

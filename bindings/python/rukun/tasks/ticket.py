@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .. import errors, paging, values
 from ..handling import waits
 from ..records import JobStatus
+from ..updates import Updates
 from ..values import Duration
 from .schema import Schema
 
@@ -66,6 +68,10 @@ class Ticket(_Ticket[R]):
         """As `Queue.status`, with a typed result."""
         return paging.run(self._wait(0), self._client.call)
 
+    def updates(self, timeout: Duration | None = None) -> Iterator[JobStatus]:
+        """As `Queue.updates`, with a typed result."""
+        return Updates(self.topic, self.id, timeout, self._status).blocking(self._client.call)
+
     def cancel(self) -> bool:
         """As `Queue.cancel`."""
         return self._client.queue(self.topic).cancel(self.id)
@@ -81,6 +87,9 @@ class AsyncTicket(_Ticket[R]):
 
     async def status(self) -> JobStatus:
         return await paging.run_async(self._wait(0), self._client.call)
+
+    def updates(self, timeout: Duration | None = None) -> AsyncIterator[JobStatus]:
+        return Updates(self.topic, self.id, timeout, self._status).asynchronous(self._client.call)
 
     async def cancel(self) -> bool:
         return await self._client.queue(self.topic).cancel(self.id)

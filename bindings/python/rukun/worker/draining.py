@@ -91,11 +91,29 @@ class DrainingRunner(Runner):
             del self._due[topic][id]
             self._call("queue.redrive", topic=topic, ids=[id])
             return True
-        if any(info["in_flight"] or info["ready"] for info in infos.values()):
+        if any(info["in_flight"] or self._has_unpaused(topic, info["ready"])
+               for topic, info in infos.items()):
             return False  # a rate limit or another consumer holds them back
         with self._mutex:
             self._scheduler.stop()
         return True
+
+    def _has_unpaused(self, topic: str, ready_count: int) -> bool:
+        """Whether a ready job is in no paused tenant or group."""
+        if ready_count == 0:
+            return False
+        controls = paging.run(paging.listing("queue.controls", "controls", topic=topic), self._call)
+        paused = {(field, each[field]) for each in controls for field in ("tenant", "group")
+                  if each["paused"] and field in each}
+        if not paused:
+            return True
+        lines = paging.run(paging.peek(topic, False, ready_count, "ready", None), self._call)
+        for line in lines:  # a paused job also holds back the later ones of its group
+            if paused.isdisjoint((field, line.get(field)) for field in ("tenant", "group")):
+                return True
+            if "group" in line:
+                paused.add(("group", line["group"]))
+        return False
 
     def _info(self, topic: str) -> dict[str, Any]:
         try:

@@ -259,6 +259,7 @@ typedef struct rukun_job {
     uint64_t ended_at_ms;
     rukun_message progress; /* its data is NULL if there is none */
     rukun_message result;   /* likewise */
+    const char *revision;   /* it changes with the state, the attempts and the progress */
 } rukun_job;
 
 typedef struct rukun_failure {
@@ -281,6 +282,16 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_wait(rukun_list **out,
                                                          rukun_client *client,
                                                          const char *id, uint64_t wait_ms,
                                                          rukun_error *err);
+/* Calls `receive` with the job's status, and again whenever its revision changes. A slow
+ * receiver skips to the latest status. `job` is valid during the call.
+ *
+ * RUKUN_OK: the job has ended. Without keep_ms, an ack or a removal has no last status.
+ * RUKUN_ETIMEOUT: wait_ms has passed, which may be RUKUN_WAIT_FOREVER. Any other status of
+ * `receive` than RUKUN_OK also ends the call, and is its result. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status
+rukun_queue_updates(rukun_client *client, const char *id, uint64_t wait_ms,
+                    rukun_status (*receive)(const rukun_job *job, void *context),
+                    void *context, rukun_error *err);
 RUKUN_API const rukun_job *rukun_list_job(const rukun_list *list);
 RUKUN_API const rukun_failure *rukun_list_failure(const rukun_list *list, size_t index);
 

@@ -1,5 +1,7 @@
-/* job.c - cancels a job, reads its status, and waits for its end. */
+/* job.c - cancels a job, reads its status, and waits for its changes or its end. */
 #include "jobs/jobs.h"
+
+#include <string.h>
 
 #include "shared/error.h"
 
@@ -13,8 +15,9 @@ enum rk_status rk_cancel_call(struct rk_call **out, rukun_client *client, const 
     return rk_request_call(out, client, &request, err);
 }
 
-enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const char *id,
-                           uint64_t wait_ms, rukun_error *err)
+/* With a revision, the wait also ends when the job's differs. */
+static enum rk_status job_call(struct rk_call **out, rukun_client *client, const char *id,
+                               const char *revision, uint64_t wait_ms, rukun_error *err)
 {
     enum rk_status status = rk_client_check(client, err);
     if (status != RK_OK) return status;
@@ -24,7 +27,14 @@ enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const cha
     request.ids = (struct rk_strings){&request.id, 1};
     request.wait_ms = rk_sooner(wait_ms, RK_DEADLINE_MAX_MS / 2);
     if (wait_ms != 0) RK_SET(&request, WAIT_MS);
+    RK_SET_TEXT(&request, AFTER_REVISION, after_revision, revision);
     return rk_call_new(out, client, &request, wait_ms, err);
+}
+
+enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const char *id,
+                           uint64_t wait_ms, rukun_error *err)
+{
+    return job_call(out, client, id, NULL, wait_ms, err);
 }
 
 /* A node responds early if the wait would take most of the request's deadline. */
@@ -74,4 +84,62 @@ rukun_status rukun_queue_wait(rukun_list **out, rukun_client *client, const char
             return result;
         rukun_list_free(*out);
     }
+}
+
+static void list_free(void *context)
+{
+    rukun_list_free(*(rukun_list **)context);
+}
+
+/* Replaces *list with the job's next status. */
+static rukun_status await_change(rukun_list **list, rukun_client *client, const char *id,
+                                 uint64_t end_ms, rukun_error *err)
+{
+    const rukun_job *last = rukun_list_job(*list);
+    if (last->revision == NULL)
+        return (rukun_status)rk_error_set(
+            err, RK_EUNSUPPORTED, "the node reports no revision; upgrade all nodes");
+    struct rk_awaited awaited = {.message_id = id};
+    RK_GUARD(guard, rk_await_end, &awaited);
+    rk_await_begin(&awaited, client);
+    for (uint64_t now = rk_now_ms(); now < end_ms; now = rk_now_ms()) {
+        struct rk_call *call = NULL;
+        rukun_list *next = NULL;
+        enum rk_status built =
+            job_call(&call, client, id, last->revision, end_ms - now, err);
+        rukun_status status = rk_wait_list(&next, built, call, err);
+        if (status != RUKUN_OK) return status;
+        const char *revision = rukun_list_job(next)->revision;
+        if (revision == NULL || strcmp(revision, last->revision) != 0) {
+            rukun_list_free(*list);
+            *list = next;
+            return RUKUN_OK;
+        }
+        rukun_list_free(next);
+    }
+    return (rukun_status)rk_error_set(err, RK_ETIMEOUT, "job %s is still %s", id,
+                                      last->state);
+}
+
+rukun_status rukun_queue_updates(rukun_client *client, const char *id, uint64_t wait_ms,
+                                 rukun_status (*receive)(const rukun_job *job,
+                                                         void *context),
+                                 void *context, rukun_error *err)
+{
+    if (receive == NULL)
+        return (rukun_status)rk_error_set(err, RK_EINVAL, "receive is NULL");
+    uint64_t now = rk_now_ms(), end_ms = now + rk_sooner(wait_ms, UINT64_MAX - now);
+    rukun_list *list = NULL;
+    RK_GUARD(guard, list_free, (void *)&list);
+    rukun_status status = rukun_queue_status(&list, client, id, err);
+    while (status == RUKUN_OK) {
+        status = receive(rukun_list_job(list), context);
+        if (status != RUKUN_OK)
+            return (rukun_status)rk_error_set(err, (enum rk_status)status,
+                                              "the receiver has ended the updates");
+        if (rukun_list_job(list)->has_ended) break;
+        status = await_change(&list, client, id, end_ms, err);
+        if (status == RUKUN_ENOENT) return RUKUN_OK;
+    }
+    return status;
 }

@@ -300,6 +300,8 @@ enum rk_status rk_listing_take(rukun_list **out, const struct rk_call *call,
     enum rk_status status = items_take(list, call->client, reply);
     if (status == RK_OK && list->table == &failure_table)
         status = job_take(list, call->client, reply->job);
+    if (status == RK_OK && list->table == &failure_table)
+        status = text_take(&list->job.revision, list, reply->revision);
     if (status == RK_OK) status = text_take(&list->after, list, reply->after);
     if (status != RK_OK) {
         rukun_list_free(list);

@@ -110,7 +110,7 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         to->priority = from->priority;
         to->is_alone = from->alone;
         to->is_last_attempt = from->last_attempt;
-        to->is_final = from->last_attempt;
+        to->is_final = from->is_final;
         to->published_at_ms = from->published_at;
     }
     deliveries->count = count;

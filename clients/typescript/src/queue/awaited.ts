@@ -5,7 +5,8 @@ import { now } from "../core/clock";
 import type { CallOptions, Core, Fields, Response } from "../core/core";
 import { withHandlerSignal } from "../core/handler-scope";
 import { outlast } from "../core/outage";
-import { optionNames, waitMs } from "../fields";
+import { isRukunError, RukunError } from "../errors";
+import { callOptions, optionNames, waitMs } from "../fields";
 import { POLL_MAX_MS } from "./source";
 
 export interface JobWaitOptions extends CallOptions {
@@ -54,4 +55,27 @@ export function awaitEnd<M extends "queue.job" | "jobset.info">(
     }
   };
   return core.observe(method, poll());
+}
+
+/** @internal See `Queue.updates`. */
+export async function* updates(core: Core, key: { topic: string; id: string },
+  options: CallOptions): AsyncGenerator<Response<"queue.job">, void> {
+  const { signal, deadlineMs } = withHandlerSignal(callOptions(options));
+  let status = await core.request("queue.job", key, { signal, deadlineMs });
+  for (yield status; !FINAL_STATES.has(status.state); yield status) {
+    const { revision } = status;
+    if (revision === undefined) {
+      throw new RukunError("unsupported", "the node reports no revision; upgrade all nodes");
+    }
+    const fields = { ...key, after_revision: revision, wait_ms: POLL_MAX_MS };
+    try {
+      while (status.revision === revision) {
+        status = await whileAwaited(key.id, outlast(core, Infinity, signal,
+          () => core.request("queue.job", fields, { signal, deadlineMs })));
+      }
+    } catch (error) {
+      if (isRukunError(error, "not_found")) return;
+      throw error;
+    }
+  }
 }

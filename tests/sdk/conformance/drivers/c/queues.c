@@ -286,6 +286,22 @@ static rukun_status queue_wait(struct command *command)
     return status;
 }
 
+static rukun_status report_update(const rukun_job *job, void *context)
+{
+    rukun_message value =
+        job->progress.data != NULL ? job->progress : (rukun_message){"null", 4, RUKUN_JSON};
+    send_event(context, json_pack("{s:s,s:i,s:o}", "state", job->state, "attempts",
+                                  (int)job->attempts, "progress",
+                                  value_new(value.data, value.size, value.encoding)));
+    return RUKUN_OK;
+}
+
+static rukun_status queue_updates(struct command *command)
+{
+    return rukun_queue_updates(command->client, text_of(command, "message_id"),
+                               RUKUN_WAIT_FOREVER, report_update, command, &command->err);
+}
+
 static rukun_status queue_redrive(struct command *command)
 {
     uint64_t moved = 0;
@@ -353,6 +369,7 @@ const struct operation queue_operations[] = {
     {"queue.cancel", queue_cancel},
     {"queue.status", queue_status},
     {"queue.wait", queue_wait},
+    {"queue.updates", queue_updates},
     {"queue.redrive", queue_redrive},
     {"queue.subscribe", queue_subscribe},
     {"queue.unsubscribe", queue_unsubscribe},

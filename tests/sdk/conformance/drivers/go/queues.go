@@ -72,6 +72,13 @@ var queueHandlers = map[string]handler{
 		}
 		return statusFields(c.queue().Wait(ctx, c.MessageID, timeout))
 	},
+	"queue.updates": func(ctx context.Context, c *command) (fields, error) {
+		return nil, c.queue().Updates(ctx, c.MessageID, func(status api.QueueJobResponse) error {
+			write(fields{"id": c.ID, "event": fields{"state": status.State, "attempts": status.Attempts,
+				"progress": valueFields(status.Progress)}})
+			return nil
+		})
+	},
 	"queue.redrive": func(ctx context.Context, c *command) (fields, error) {
 		moved, err := c.queue().Redrive(ctx)
 		return fields{"moved": moved}, err

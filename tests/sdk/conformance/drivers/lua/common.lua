@@ -140,6 +140,14 @@ operations["queue.wait"] = function(command)
     return described(queue_of(command):wait(command.message_id, seconds(command.wait_ms)))
 end
 
+operations["queue.updates"] = function(command)
+    for job, message, code, details in queue_of(command):updates(command.message_id) do
+        check(job or nil, message, code, details)
+        protocol.send_event(command, { state = job.state, attempts = job.attempts,
+                                       progress = encode(job.progress or json.null) })
+    end
+end
+
 operations["queue.redrive"] = function(command)
     return { moved = check(queue_of(command):redrive()).count }
 end

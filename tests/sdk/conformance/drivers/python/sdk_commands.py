@@ -402,6 +402,18 @@ class Commands:
         return status_fields(await done(self.queue(command).wait(
             command["message_id"], options(command, "wait_ms").get("wait"))))
 
+    async def queue_updates(self, command: Fields) -> None:
+        def report(status: rukun.JobStatus) -> None:
+            write(id=command["id"], event={"state": status.state, "attempts": status.attempts,
+                                           "progress": encode(status.progress)})
+        updates = self.queue(command).updates(command["message_id"])
+        if inspect.isasyncgen(updates):
+            async for status in updates:
+                report(status)
+        else:
+            for status in updates:
+                report(status)
+
     async def queue_redrive(self, command: Fields) -> Fields:
         return {"moved": await done(self.queue(command).redrive())}
 

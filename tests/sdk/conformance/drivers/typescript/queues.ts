@@ -162,6 +162,13 @@ export const queueHandlers: Handlers = {
   "queue.wait": (c, { client, signal }) =>
     client.queue(c.topic).wait(c.message_id, { timeoutMs: c.wait_ms, signal }).then(statusFields),
 
+  async "queue.updates"(c, task) {
+    const updates = task.client.queue(c.topic).updates(c.message_id, { signal: task.signal });
+    for await (const { state, attempts, progress } of updates) {
+      task.emit({ state, attempts, progress: encode(progress ?? null) });
+    }
+  },
+
   async "queue.redrive"({ topic }, { client, signal }) {
     return { moved: await client.queue(topic).redrive({ signal }) };
   },
