@@ -24,7 +24,8 @@ ROOT_PAGES = {"README.md": "quick-start.md", "CHANGELOG.md": "changelog.md",
               "SECURITY.md": "security.md", "CONTRIBUTING.md": "contributing.md"}
 VALUES = "docker/kubernetes/rukun/values.yaml"
 VALUES_PAGE = "reference/chart-values.md"
-PYTHON_MODULES = ("rukun", "rukun.aio", "rukun.worker", "rukun.outbox", "rukun.testing")
+PYTHON_MODULES = ("rukun", "rukun.aio", "rukun.worker", "rukun.outbox", "rukun.otel",
+                  "rukun.testing")
 
 
 def place_of(source: str) -> str | None:
