@@ -5,6 +5,7 @@ import uuid
 import pytest
 import rukun
 from harness.conformance.deployment import Certificates, Deployment
+from harness.rukun_cluster import Cluster
 from rukun.worker import Worker
 
 from sdk.adapters import libraries
@@ -46,3 +47,10 @@ def app(client):
 @pytest.fixture
 def topic():
     return uuid.uuid4().hex
+
+
+@pytest.fixture
+def endpoint():
+    """An empty node for one test, without TLS."""
+    with Cluster(1) as cluster:
+        yield cluster.wait_ready()["n1"].rpc

@@ -8,7 +8,6 @@ import sys
 
 import pytest
 from harness.paths import ROOT
-from harness.rukun_cluster import Cluster
 
 EXAMPLE = ROOT / "docs/examples/saas"
 RECORD_SPANS = """
@@ -42,12 +41,6 @@ def python(*arguments, cwd=None, **variables):
                           text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
-
-
-@pytest.fixture
-def endpoint():
-    with Cluster(1) as cluster:
-        yield cluster.wait_ready()["n1"].rpc
 
 
 @pytest.mark.embedded("the pytest plugin starts its own node")

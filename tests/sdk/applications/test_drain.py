@@ -5,6 +5,7 @@ import threading
 import pytest
 import rukun
 from rukun.testing import drain
+from rukun.worker import Worker
 
 DAY = 86_400
 
@@ -103,8 +104,9 @@ def test_the_jobs_of_a_paused_tenant_stay_and_a_rate_limit_is_awaited(app, topic
     assert sorted(runs) == list(range(22))
 
 
-def test_a_job_that_never_ends_raises(app, topic):
-    runs = []
+def test_a_job_that_never_ends_raises(endpoint, topic):
+    """Each round asks about every topic of the node, so this test has its own."""
+    app, runs = Worker(rukun.Client(endpoint)), []
 
     @app.handler(topic)
     def handle(job):
@@ -112,7 +114,7 @@ def test_a_job_that_never_ends_raises(app, topic):
         raise rukun.Snooze(DAY)
 
     app.client.queue(topic).publish(None)
-    with pytest.raises(RuntimeError, match="has not ended after 1000 deliveries"):
+    with app.client, pytest.raises(RuntimeError, match="has not ended after 1000 deliveries"):
         drain(app, timeout=600)
     assert len(runs) == 1000
 

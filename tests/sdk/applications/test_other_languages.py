@@ -12,7 +12,6 @@ import pytest
 import rukun
 import rukun.otel
 from harness.paths import BUILD, ROOT
-from harness.rukun_cluster import Cluster
 from opentelemetry import propagate
 from opentelemetry.sdk.trace import TracerProvider
 
@@ -64,10 +63,9 @@ def build_typescript():
     return ["node", path / "worker.mjs"]
 
 
-@pytest.fixture
-def endpoint():
-    with Cluster(1) as cluster:
-        yield cluster.wait_ready()["n1"].rpc
+@pytest.fixture(autouse=True)
+def uninstrument():
+    yield
     rukun.otel.uninstrument()
 
 
