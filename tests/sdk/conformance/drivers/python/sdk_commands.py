@@ -224,7 +224,8 @@ class Commands:
 
     async def runtime(self, _: Fields) -> Fields:
         gc.collect()
-        return {"threads": threading.active_count()}
+        # The thread of an earlier command can still be alive after it has written its response.
+        return {"threads": sum(thread.name != "command" for thread in threading.enumerate())}
 
     # Locks and elections
 

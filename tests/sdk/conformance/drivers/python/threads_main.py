@@ -36,7 +36,8 @@ class ThreadCommands(Commands):
             if message.get("main_thread"):
                 self.for_main_thread.put(message)
             else:
-                threading.Thread(target=self.run, args=(message,), daemon=True).start()
+                threading.Thread(target=self.run, args=(message,), daemon=True,
+                                 name="command").start()
         elif (target := self._running.get(message["target"])) is not None:
             callback = self._callbacks.get((target["id"], message.get("job")))
             if callback is not None:
