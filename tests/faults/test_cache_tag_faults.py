@@ -71,8 +71,8 @@ class Site:
             if "fill_token" in entry:
                 value = {record: self.revisions[record] for record in page}
                 self.is_over.wait(random.uniform(0, 0.02))
-                self.attempt("put", {"key": page, "value": value, "ttl_ms": HOUR, "tags": list(page),
-                                     "fill_token": entry["fill_token"]})
+                self.attempt("put", {"key": page, "value": value, "ttl_ms": HOUR,
+                                     "tags": list(page), "fill_token": entry["fill_token"]})
 
 
 @pytest.mark.nightly
