@@ -22,7 +22,7 @@ endif()
 # The page for operators is compiled in; the later scripts use the earlier ones.
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
 set(ui_scripts text series dom api charts waits topics consumers subscriptions scan tasks
-    messages search message_list finished
+    messages search controls tenants message_list finished
     jobs jobsets schedules locks caches limits nodes audit overview main)
 set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css
     ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def)

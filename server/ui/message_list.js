@@ -4,7 +4,7 @@ const messageStates = ["ready", "delayed", "in_flight"];
 
 function stateFilter(info) {
   const choice = state => button(
-    state ? `${state.replace("_", " ")} (${count(info[state])})` : "all",
+    state ? state.replace("_", " ") + (viewed.selector ? "" : ` (${count(info[state])})`) : "all",
     () => showMessages({ state }), { "aria-pressed": String(state === viewed.state) });
   return el("div", { class: "bar", role: "group", "aria-label": "Filter by state" },
     ["", ...messageStates].map(choice));
@@ -16,6 +16,7 @@ const messageTools = (info, hasReasons, more) => el("div", { class: "tools" },
   !viewed.isDead && !isDeadName(viewed.topic) && stateFilter(info), more);
 
 function deadLetterActions(topic, isDead, info, messages) {
+  if (viewed.selector) return null; /* these actions apply to the whole topic */
   const total = isDead ? info.dead : info.ready + info.dead;
   const moveAll = button("Move all …", () => redrive(topic, total, true));
   if (isDead) {
@@ -75,6 +76,9 @@ const stateCell = message => [stateTag(message.state), message.alone && suspectT
   message.due_at && el("small", null,
     message.state === "delayed" ? "due " : "times out ", relative(message.due_at))];
 
+const selectorCell = kind => message => message[kind] && el("a",
+  { href: messagesAddress({ selector: { [kind]: message[kind] } }) }, name(message[kind]));
+
 function messageColumns(messages) {
   const ids = messages.map(message => message.message_id);
   const hasFailed = messages.length ? messages.some(message => message.failed_at) : viewed.isDead;
@@ -87,7 +91,9 @@ function messageColumns(messages) {
     hasFailed ? { text: "Failed", cell: timeOf("failed_at") }
       : { text: "Published", wide: 1, cell: timeOf("published_at") },
     messages.some(message => message.tenant)
-      && { text: "Tenant", wide: 1, cell: message => name(message.tenant ?? "") },
+      && { text: "Tenant", wide: 1, cell: selectorCell("tenant") },
+    messages.some(message => message.group)
+      && { text: "Group", wide: 1, cell: selectorCell("group") },
     { text: "Deliveries", n: 1, wide: 1, cell: message => count(message.attempt) },
     (viewed.isDead || messages.some(reasonOf)) && { text: "Failure reason", wide: 1,
       cell: message => name(firstLine(reasonOf(message) ?? "")) },
@@ -104,9 +110,22 @@ async function messagesTable(topic, messages, empty) {
     selectionBar(topic, messages));
 }
 
+/* One request examines only a part of a large topic. */
+async function selectedPage(request, from) {
+  const REQUESTS_MAX = 20, messages = [];
+  let after = from || undefined;
+  for (let i = 0; i < REQUESTS_MAX && messages.length < PAGE && (i === 0 || after); i++) {
+    const found = await peekMessages({ ...request, limit: PAGE - messages.length, after });
+    messages.push(...found.messages);
+    after = found.after;
+  }
+  return { messages, after };
+}
+
 async function peekPage(topic, isDead) {
-  const after = viewed.stack.at(-1), { state } = viewed;
-  const request = { topic, dead: isDead, limit: PAGE, ...state && { state } };
+  const after = viewed.stack.at(-1), { state, selector } = viewed;
+  const request = { topic, dead: isDead, limit: PAGE, ...selector, ...state && { state } };
+  if (selector) return selectedPage(request, after);
   return unless("gone", peekMessages({ ...request, ...after && { after } }), () => {
     viewed.stack = [""]; /* the message before this page was removed */
     return peekMessages(request);
@@ -152,6 +171,6 @@ async function messagesPart(topic, isDead, info) {
     el("a", { href: messagesAddress({ topic: info.dead_topic, isDead: false }) },
       "Look for them in ", name(info.dead_topic)), ".");
   return el("section", { id: "messages" },
-    el("div", null, elsewhere),
+    el("div", null, elsewhere, viewed.selector && selectorBar(topic, isDead, info)),
     scan ? await searchResults(topic, isDead, info, scan) : await allMessages(topic, isDead, info));
 }

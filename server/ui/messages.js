@@ -139,9 +139,9 @@ function messageDetails(message, topic, job, canClose) {
 
 /* All of them, as far as a spreadsheet takes them. */
 const exportMessages = (topic, isDead, state) => act("export the messages", async () => {
-  const rows = [];
+  const rows = [], { selector } = viewed;
   for (let after; rows.length < 100000;) {
-    const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...state && { state }, ...after && { after } });
+    const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...selector, ...state && { state }, ...after && { after } });
     rows.push(...found.messages.map(message => [message.message_id, message.state, message.attempt, message.priority ?? 0, message.group, reasonOf(message),
       "message_base64" in message ? message.message_base64 : isNumber(message.message) ? message.message : printJson(message.message, 0),
       message.tenant, message.published_at && new Date(message.published_at).toISOString(),

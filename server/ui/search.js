@@ -9,10 +9,11 @@ const isFiltered = () => Boolean(viewed.search || viewed.reason || viewed.isGrou
 
 /* The filters are in the URL, so that the view can be shared. */
 function messagesAddress(changes) {
-  const { topic, isDead, state, search: text, reason, isGrouped } = { ...viewed, ...changes };
+  const { topic, isDead, state, search: text, reason, isGrouped, selector } =
+    { ...viewed, ...changes };
   const query = new URLSearchParams(
-    Object.entries({ state, search: text, reason, group: isGrouped && "reason" })
-      .filter(([, value]) => value));
+    Object.entries({ tenant: selector?.tenant, ordering_group: selector?.group, state, search: text,
+      reason, group: isGrouped && "reason" }).filter(([, value]) => value));
   return `#/topics/${encodeURIComponent(topic)}${isDead ? "/dead" : ""}`
     + (query.size ? "?" + query : "");
 }
@@ -45,8 +46,9 @@ async function runSearch(scan) {
 }
 
 function startSearch() {
-  const { topic, isDead, state, search: text, reason } = viewed;
-  const request = { topic, dead: isDead, ...state && { state }, ...text && { search: text } };
+  const { topic, isDead, state, search: text, reason, selector } = viewed;
+  const request =
+    { topic, dead: isDead, ...selector, ...state && { state }, ...text && { search: text } };
   endSearch();
   viewed.stack = [""];
   search.scan = new Scan(peekMessages, request, reason);
@@ -62,9 +64,12 @@ function selectMessages(topic, tab, query) {
     search: query.get("search") ?? "", reason: query.get("reason") ?? "",
   };
   const isGrouped = query.get("group") === "reason";
-  const isChanged = Object.entries(filters).some(([key, value]) => viewed[key] !== value);
+  const kind = query.get("tenant") ? "tenant" : query.get("ordering_group") && "ordering_group";
+  const selector = kind ? { [kind.replace("ordering_", "")]: query.get(kind) } : null;
+  const isChanged = Object.entries(filters).some(([key, value]) => viewed[key] !== value)
+    || JSON.stringify(selector) !== JSON.stringify(viewed.selector);
   if (isChanged || isGrouped !== viewed.isGrouped) {
-    Object.assign(viewed, filters, { isGrouped, stack: [""] }).selected.clear();
+    Object.assign(viewed, filters, { isGrouped, selector, stack: [""] }).selected.clear();
     const box = document.querySelector("#messages #search");
     if (box) box.value = viewed.search;
   }
@@ -83,7 +88,7 @@ function updateSearch(ids) {
 function searchForm(hasReasons) {
   const box = el("input", {
     type: "search", id: "search", "aria-label": "Search messages", title: "Keyboard shortcut: /",
-    placeholder: "Payload, reason or ID", maxlength: 512,
+    placeholder: "Payload, reason, ID, tenant or group", maxlength: 512,
     autocomplete: "off", spellcheck: "false",
   });
   box.value = viewed.search;
@@ -182,6 +187,7 @@ async function changeMatches(kind, reason) {
   const isConfirmed = await ask({
     title: what + "?", verb: what, isDanger: kind.isDanger,
     text: [`This applies to the ${kind.noun}s in "`, name(topic), '"',
+      viewed.selector && [" of ", selectorText(viewed.selector)],
       text && [' that contain "', name(text), '"'],
       group && [' with the reason "', name(group), '"'], ". ",
       scan.status !== "done" && "The search is not complete, so there may be more. ", kind.effect],

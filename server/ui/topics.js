@@ -138,7 +138,7 @@ const exportTopics = () => act("export the topics", async () => {
 
 /* --- one topic */
 
-const viewed = { topic: null, isDead: false, state: "", stack: [""], selected: new Set() };
+const viewed = { topic: null, isDead: false, state: "", selector: null, stack: [""], selected: new Set() };
 
 async function publish(topic) {
   await ask({ title: "Publish a message", verb: "Publish", success: "Message published.",
@@ -147,10 +147,15 @@ async function publish(topic) {
     submit: form => post("/queue/publish", jsonWith({ topic: form.topic, tenant: form.tenant || undefined }, { data: form.data, headers: form.headers })) });
 }
 
-const deliveryLimits = [["in_flight_max", "in flight"], ["rate_max", "per second"], ["tenant_in_flight_max", "in flight per tenant"], ["tenant_rate_max", "per second per tenant"]];
+const deliveryLimits = info => [
+  info.in_flight_max && `${count(info.in_flight_max)} in flight`,
+  info.rate_max && `${count(info.rate_max)} ${perPeriod(info.rate_period_ms)}`,
+  info.tenant_in_flight_max && `${count(info.tenant_in_flight_max)} in flight per tenant`,
+  info.tenant_rate_max && `${count(info.tenant_rate_max)} ${perPeriod(info.tenant_rate_period_ms)} per tenant`,
+].filter(Boolean);
 
 function configure(topic, info) {
-  const numbers = topicSettings.map(({ name, label }) => ({ name, label, value: info[name] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
+  const numbers = topicSettings.map(({ name, label }) => ({ name, label, value: info[name] ?? (info.isAbsent ? "" : name.endsWith("period_ms") ? 1000 : 0), type: "number", required: !info.isAbsent }));
   const fields = [...numbers, ...!isDeadName(topic) ? [{ name: "dead_topic", label: "Dead-letter topic", value: info.dead_topic ?? "", placeholder: topic + DEAD, max: 512 }] : []];
   const submit = async form => {
     const changed = fields.filter(field => form[field.name] !== String(field.value)).map(field => [field.name, field.type ? Number(form[field.name]) : form[field.name]]);
@@ -215,16 +220,16 @@ async function startsWithDeadLetter(topic) {
 /* A count of 0 would mislead if the dead letters are ordinary messages of this or another topic. */
 const showsDeadCount = info => info.dead > 0 || (!info.dead_topic && !info.isDeadTopic);
 
-function topicFacts(topic, info, stats, { consumers, oldestMs }) {
-  const limits = deliveryLimits.filter(([key]) => info[key]);
+function topicFacts(topic, info, stats, { consumers, oldestMs, blocked }) {
+  const limits = deliveryLimits(info);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)],
     !isDeadName(topic) && showsDeadCount(info) && ["Dead letters", worry(info.dead)],
     oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", count(consumers.length)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)]]),
-  el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
+  el("p", { class: "muted" }, blockageHint(info, blocked || undefined), info.isAbsent && "This topic has no messages or settings. ",
     info.isDeadTopic && "Dead letters from other topics are listed under Messages. ",
     info.subscriptions > 0 && `New messages go to ${counted(info.subscriptions, "subscriber")}. `,
-    limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
+    limits.length > 0 && `Delivery is limited to ${limits.join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
 }
 
 function topicActivity(topic, info, stats, { series, usage }) {
@@ -245,6 +250,7 @@ const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") =>
 function topicTabs(topic, info, current) {
   const tab = (text, ...path) => {
     const to = link(text, "topics", topic, ...path);
+    if (viewed.selector && path[0] !== "finished") to.href = messagesAddress({ topic, isDead: path[0] === "dead", state: "", search: "", reason: "", isGrouped: false });
     if (path[0] === current) to.setAttribute("aria-current", "page");
     return to;
   };
@@ -267,14 +273,14 @@ async function topicView({ parts: [topic, tab], query }) {
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
   if (info.ready > 0 && !isDeadName(topic)) info.isDeadTopic = await startsWithDeadLetter(topic);
   const [series, found, tenants, oldestMs, usage, routes, jobs] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
-    info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
+    findTenants(topic, info), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
     jobsPart(topic, tab, info)]);
-  const heading = el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused"),
+  const heading = el("h1", null, link("Topics", "topics"), " / ", name(topic), pauseTag(info),
     info.sqs && el("span", { class: "tag" }, info.sqs === "fifo" ? "SQS FIFO queue" : "SQS queue"));
   /* Optional parts are wrapped, so that their appearance does not replace the elements after them. */
-  return [el("div", { class: "tools" }, heading, topicActions(topic, info)),
-    topicFacts(topic, info, stats, { consumers: found?.consumers, oldestMs }),
+  return [el("div", { class: "tools" }, heading, !viewed.selector && topicActions(topic, info)),
+    topicFacts(topic, info, stats, { consumers: found?.consumers, oldestMs, blocked: tenants.blocked }),
     el("div", null, !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, tab), jobs),
-    el("div", { class: "panels" }, found && consumersPart(found.consumers, info), tenants && tenantsPart(tenants, info)), el("div", null, routes),
+    el("div", { class: "panels" }, found && consumersPart(found.consumers, info)), tenantsPart(topic, info, tenants), el("div", null, routes),
     topicActivity(topic, info, stats, { series, usage })];
 }
