@@ -11,6 +11,7 @@
 
 enum {
     RK_NAME_MAX = 512,           /* bytes of UTF-8 in any name */
+    RK_CONTROL_NAME_MAX = 519,   /* see api/contracts/selection.h */
     RK_BATCH_MAX = 1000,         /* ids, keys, messages, resources in one call */
     RK_VALUE_MAX = 3145728,      /* bytes of a value; a node may allow fewer */
     RK_TAGS_MAX = 16,            /* of a cache entry, and in one invalidation */

@@ -4,7 +4,6 @@
 #ifndef RK_API_REQUEST_RULES_PRIVATE_H
 #define RK_API_REQUEST_RULES_PRIVATE_H
 
-#include "api/contracts/selection.h"
 #include "api/jobset.h"
 #include "api/rights.h"
 #include "api/table.h"

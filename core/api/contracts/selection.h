@@ -17,8 +17,10 @@
 #define RK_CONTROL_TENANT "tenant:"
 #define RK_CONTROL_GROUP  "group:"
 
+_Static_assert(RK_CONTROL_NAME_MAX == sizeof(RK_CONTROL_TENANT) - 1 + RK_NAME_MAX,
+               "the longest name of a control");
+
 enum {
-    RK_CONTROL_NAME_MAX = sizeof(RK_CONTROL_TENANT) - 1 + RK_NAME_MAX,
     RK_CONTROL_BYTES = 448,      /* logical, without the name */
     RK_GROUP_COUNTED_MAX = 1000, /* messages of a group in queue.groups */
 };
