@@ -229,7 +229,8 @@ step_faults_failovers() {
     local engine
     for engine in redis-sentinel redis-cluster; do
         RUKUN_TEST_FAULTS=1 RUKUN_READS=1000 run_on "$engine" \
-            tests/faults/test_{fan_out,cache_tag}_faults.py tests/api/limits/test_limits_faults.py \
+            tests/faults/test_{fan_out,cache_tag,tenant}_faults.py \
+            tests/api/limits/test_limits_faults.py \
             tests/api/locks tests/api/protocols/test_client.py tests/api/docs/test_digest.py
     done
 }

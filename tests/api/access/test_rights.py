@@ -22,6 +22,7 @@ EVERYBODY = {"cluster.info", "token.access_key"}
 READS = {"session.list", "lock.check", "lock.info", "lock.list", "lock.graph", "queue.peek",
          "queue.info", "queue.list", "queue.find", "queue.stats", "cache.get", "cache.list",
          "cache.find", "cache.stats", "queue.subscriptions", "queue.outbox", "queue.tenants",
+         "queue.controls", "queue.groups",
          "queue.consumers", "schedule.list", "quota.list", "queue.history", "cache.history"}
 SESSIONS = {"session.open", "session.keepalive", "session.close", "lock.cancel"}
 ADMIN = {"cluster.add", "cluster.promote", "cluster.remove", "cluster.replace",
@@ -52,6 +53,10 @@ NAMED = {
     "queue.configure": lambda name: {"topic": name},
     "queue.pause": lambda name: {"topic": name},
     "queue.resume": lambda name: {"topic": name},
+    "queue.plan": lambda name: {"topic": name, "tenant": "t"},
+    "queue.remove": lambda name: {"topic": name, "tenant": "t"},
+    "queue.controls": lambda name: {"topic": name},
+    "queue.groups": lambda name: {"topic": name},
     "queue.purge": lambda name: {"topic": name},
     "queue.discard_lost": lambda name: {"topic": name},
     "queue.drop": lambda name: {"topic": name},

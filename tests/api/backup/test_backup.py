@@ -93,6 +93,9 @@ class Content:
         # Sessions and locks were those of clients of the old history.
         assert node.post("/session/keepalive", {"session": self.session}).status == 410
         for resource in ("held", "leased"):
+            # The former holder may still be running.
+            assert node.post("/lock/acquire", {"resource": resource, "owner": "new"}).status == 409
+            ok(node, "/lock/break", resource=resource)
             grant = ok(node, "/lock/acquire", resource=resource, owner="new", wait_ms=0)
             assert grant["fence"] > max(self.lost_fence, self.held)
         assert node.post("/lock/renew", {"resource": "held", "owner": "alice"})["code"] \

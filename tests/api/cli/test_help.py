@@ -161,7 +161,7 @@ def test_bash_completes(tmp_path):
     assert complete("queue", "p") == ["publish", "peek", "pause", "purge"]
     assert complete("completion", "") == ["bash", "zsh", "fish"]
     assert complete("queue", "publish", "t", "--f") == ["--file"]
-    assert complete("-o", "json", "--quiet", "cache", "pu") == ["put"]
+    assert complete("-o", "json", "--quiet", "cache", "pu") == ["put", "put-many"]
     assert complete("cluster", "info", "-o", "") == ["json", "table"]
     assert complete("lock", "run", "--wait", "") == []
     for word in SINGLE:

@@ -430,3 +430,20 @@ def test_the_list_shows_who_holds_memory(rpc):
         assert "messages" not in line
     *_, rest = rpc.call("quota.list")["memory"]
     assert not {"prefix", "token"} & set(rest)
+
+
+def test_plans_and_pauses_count_but_a_backlog_can_always_be_paused(rpc):
+    prefix = new_quota(rpc, objects_max=3)
+    topic = prefix + "hooks"
+    rpc.call("queue.publish", topic=topic, data=1, tenant="busy", group="g")
+    rpc.call("queue.plan", topic=topic, tenant="a", rate_max=1)
+    rpc.call("queue.pause", topic=topic, tenant="b")
+    wait_for_objects(rpc, prefix, 3)
+    rejection(rpc, "queue.plan", topic=topic, tenant="c", rate_max=1)
+    rejection(rpc, "queue.pause", topic=topic, group="empty")
+    rpc.call("queue.plan", topic=topic, tenant="a", rate_max=2)
+    rpc.call("queue.pause", topic=topic, tenant="busy")
+    rpc.call("queue.pause", topic=topic, group="g")
+    wait_for_objects(rpc, prefix, 5)
+    rpc.call("queue.drop", topic=topic)
+    wait_for_objects(rpc, prefix, 0)

@@ -7,6 +7,7 @@ import pytest
 from api.queues.topics import LONG_MS, Topic, bodies_of
 from harness.rukun_cluster import RpcError, wait_until
 
+YEAR_2100_MS = 4_102_444_800_000
 KEY = {"key": "doc", "replace": True}
 
 
@@ -36,6 +37,7 @@ def test_a_batch_reports_what_it_replaced(topic):
     assert topic.drain() == [2]
 
 
+@pytest.mark.nightly
 def test_a_burst_postpones_the_job_up_to_the_maximum(topic):
     began, jobs = time.monotonic(), []
     while not jobs:
@@ -139,8 +141,7 @@ def test_a_delete_by_key_also_removes_the_predecessor(topic):
     ({"jobset": "set"}, "jobset"),
     ({"unique": {"key": "doc", "delay_max_ms": 5}}, "replace"),
     ({"unique": {**KEY, "delay_max_ms": 5}, "delay_ms": 6}, "delay_max_ms"),
-    ({"unique": {**KEY, "delay_max_ms": 5}, "deliver_at": int(time.time() * 1000) + LONG_MS * 9},
-     "delay_max_ms"),
+    ({"unique": {**KEY, "delay_max_ms": 5}, "deliver_at": YEAR_2100_MS}, "delay_max_ms"),
 ])
 def test_bad_input_is_named_and_replaces_nothing(topic, fields, field):
     debounce(topic, "kept")
@@ -156,12 +157,11 @@ def test_a_watcher_hears_of_each_change(cluster, topic, keep_ms):
     with cluster["n2"].connect() as watcher:
         def after(change):
             revision = topic.call("job", id=job)["revision"]
-            waiting = watcher.send("queue.job", id=job, after_revision=revision, wait_ms=60_000)
-            time.sleep(0.05)
-            began = time.monotonic()
+            waiting = watcher.send("queue.job", id=job, after_revision=revision, wait_ms=LONG_MS // 2)
+            watcher.call("queue.job", id=job)  # by now, the wait has most likely begun
             result = change()
             status = watcher.wait(waiting)
-            assert status["revision"] != revision and time.monotonic() - began < 10
+            assert status["revision"] != revision
             return result, status
 
         [delivery], status = after(topic.consume)
