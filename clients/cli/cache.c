@@ -79,6 +79,19 @@ struct entries {
     size_t count;
 };
 
+/* Uses 15 digits where they suffice, so that 0.1 does not become 0.10000000000000001. */
+static char *text_of(const json_t *value)
+{
+    const size_t flags = JSON_ENCODE_ANY | JSON_COMPACT;
+    char *text = json_dumps(value, flags | JSON_REAL_PRECISION(15));
+    json_t *parsed = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    bool is_exact = json_equal(parsed, value);
+    json_decref(parsed);
+    if (is_exact) return text;
+    free(text);
+    return json_dumps(value, flags);
+}
+
 static bool entries_take(struct entries *out, json_t *object)
 {
     const char *key;
@@ -88,7 +101,7 @@ static bool entries_take(struct entries *out, json_t *object)
     if (out->keys == NULL || out->values == NULL) return false;
     json_object_foreach(object, key, value)
     {
-        char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+        char *text = text_of(value);
         if (text == NULL) return false;
         out->keys[out->count] = key;
         out->values[out->count++] = rukun_message_json(text);

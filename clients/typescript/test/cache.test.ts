@@ -39,7 +39,9 @@ describe("caches", () => {
     assert.equal(await cache.invalidate({ prefix: "k" }), 299);
     await assert.rejects(cache.putMany({ a: 1, b: NaN }), { code: "invalid", outcome: "not_done" });
     assert.equal(await cache.get("a"), undefined);
-    await assert.rejects(cache.putMany({ a: 1, "": 2 }), { code: "out_of_bounds", outcome: "unknown" });
+    const valid = Array.from({ length: 1000 }, (_, i) => [`k${i}`, i] as const);
+    await assert.rejects(cache.putMany([...valid, ["", 2]]),
+      { code: "out_of_bounds", outcome: "unknown" });
   });
 
   it("gives the caller that fills the value as it is stored", async () => {

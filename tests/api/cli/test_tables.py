@@ -44,7 +44,8 @@ STEPS = [
     (f"queue purge {TOPIC}", "^Deleted 2 messages"), (f"queue drop {TOPIC}", "^Deleted topic"),
     ("cache put k word --cache c", "^version"), ("cache get k --cache c", '^"word"'),
     ("cache stats", r"size +\d+ B\n"), ("cache delete k", "^absent"), ("cache add n 5", "^5"),
-    ("cache put-many {} --cache c", "^Stored 0 entries"), ("cache invalidate --tag t", "^Deleted"),
+    ('cache put-many {"a":0.1} --ttl 1h --tag t', "^Stored 1 entry"), ("cache get a", "^0.1$"),
+    ("cache invalidate --tag t", "^Deleted"), ("cache delete a", "^absent"),
     ("cache drop c", "^Deleted cache c and 1 entry"),
     ("role set billing-team RULES", "^Saved role"), ("role list", "^NAME +RULES\nbilling-team"),
     ("token create billing-service --role billing-team --expires 90d "

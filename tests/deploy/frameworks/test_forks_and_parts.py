@@ -71,8 +71,8 @@ SCRIPTS = {
     """,
     "parts": """
     for good_calls, wanted in enumerate(["not_done", "unknown"]):
-        assert wanted == outcome(rukun._rukun, "cache_put_start", good_calls,
-                                 lambda: cache.set_many({"a": 1, "b": 2}))
+        assert wanted == outcome(rukun._rukun, "call_start", good_calls,
+                                 lambda: cache.set_many(dict.fromkeys(range(1001), 1)))
         assert wanted == outcome(rukun.Cache, "delete_many", good_calls,
                                  lambda: cache.delete_many(range(1001)))
     """,
