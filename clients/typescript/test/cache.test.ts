@@ -40,7 +40,7 @@ describe("caches", () => {
     await assert.rejects(cache.putMany({ a: 1, b: NaN }), { code: "invalid", outcome: "not_done" });
     assert.equal(await cache.get("a"), undefined);
     const valid = Array.from({ length: 1000 }, (_, i) => [`k${i}`, i] as const);
-    await assert.rejects(cache.putMany([...valid, ["", 2]]),
+    await assert.rejects(cache.putMany(new Map<string, number>([...valid, ["", 2]])),
       { code: "out_of_bounds", outcome: "unknown" });
   });
 
