@@ -115,8 +115,8 @@ def test_rates_and_pauses_hold(fresh):
 
 def test_the_last_edit_is_delivered_last_and_alone(fresh):
     app = Application(fresh, "index")
-    # No timeout ends a delivery here, so a second one of a document is an overlap.
-    app.call("configure", visibility_ms=600_000)
+    # Only a delivery whose response was lost times out. Handlers are much shorter.
+    app.call("configure", visibility_ms=6000, deliveries_max=0)
     runs, running, lock = collections.defaultdict(list), set(), threading.Lock()
 
     def edit(document):
