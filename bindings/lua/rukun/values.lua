@@ -6,6 +6,8 @@ local msgpack = require "rukun.msgpack"
 
 local values = setmetatable({}, { __index = require "rukun.options" })
 
+local array_mark = getmetatable(json.array())
+
 --- {data, encoding} as the core wants it: JSON, or with `raw` a string as it is.
 function values.encode(value, raw)
     if raw then
@@ -14,7 +16,8 @@ function values.encode(value, raw)
         end
         return { value, core.RAW }
     end
-    local text, message = json.encode(value)
+    local text, message = core.json_write(value, json.null, array_mark), nil
+    if not text then text, message = json.encode(value) end
     if not text then error(message, 3) end
     return { text, core.JSON }
 end
@@ -28,8 +31,6 @@ function values.put_payload(fields, data, raw)
     end
     return fields
 end
-
-local array_mark = getmetatable(json.array())
 
 --- json.decode, but in C for all but the texts that it rejects, and a few rare ones.
 function values.from_json(text)

@@ -43,12 +43,15 @@ for _, pair in ipairs(written) do
           ", not " .. text)
     check(same(json.decode(text), value), "decode of " .. text)
     check(same(values.from_json(text), value), "decode in C of " .. text)
+    check(same(json.decode(values.encode(value)[1]), value), "encode in C of " .. text)
 end
 for _, float in ipairs { 0.1 + 0.2, 1 / 3, 5e-324, 1.7976931348623157e308, 123456789.123456789 } do
     check(json.decode(json.encode(float)) == float, "a float comes back exactly")
+    check(same(json.decode(values.encode({ 0.5, float })[1]), array { 0.5, float }), "also from C")
 end
 check(json.encode({ 1, 2, 3 }) == "[1,2,3]", "a sequence is an array")
 check(json.encode({ b = 1, a = 2 }) == '{"a":2,"b":1}', "one text for one value")
+check(values.encode({ b = 0.1, ["a\0"] = 2 })[1] == '{"a\\u0000":2,"b":0.1}', "a NUL in a key")
 check(json.encode(json.decode "[]") == "[]", "an empty array stays one")
 check(json.decode('"\127"') == "\127", "DEL is no control character to JSON")
 
@@ -84,6 +87,7 @@ for _, value in ipairs {
 } do
     local text, message = json.encode(value)
     check(text == nil and message:find("^json: ") ~= nil, "refused: " .. tostring(value))
+    check(select(2, pcall(values.encode, value)):find(message, 1, true), "refused in C: " .. message)
 end
 check(not pcall(function() json.null.x = 1 end), "null is constant")
 
