@@ -6,6 +6,7 @@ enum {
      * the remaining cycles is the victim, whatever its priority. Since machine version 6.
      */
     VICTIMS_MAX = 16,
+    BACKWARD_STEPS_MAX = 128, /* see may_be_in_a_cycle */
 };
 
 /* Called for each owner that a place waits for. is_any: one of them is enough (permits of
@@ -229,6 +230,56 @@ static bool may_close_a_cycle(const struct rk_wait *entering)
     return false;
 }
 
+struct backward_search {
+    const struct rk_owner *start;
+    uint32_t steps_left;
+};
+
+static bool start_may_wait_for(struct backward_search *search, struct rk_owner *party);
+
+/* Continues at the next request of another party in a queue. Later ones are behind that. */
+static bool follow_queue(struct backward_search *search, const struct rk_owner *party,
+                         const struct rk_lock *lock, struct rk_list *link)
+{
+    for (; link != &lock->places; link = link->next) {
+        struct rk_owner *waiter = rk_place_at(link)->wait->owner;
+        if (search->steps_left == 0) return true;
+        search->steps_left--;
+        if (!rk_owner_is_one(waiter, party))
+            return rk_owner_is_one(waiter, search->start) ||
+                   start_may_wait_for(search, waiter);
+    }
+    return false;
+}
+
+static bool start_may_wait_for(struct backward_search *search, struct rk_owner *party)
+{
+    for (struct rk_owner *owner = rk_owner_first(party); owner != NULL;
+         owner = rk_owner_next(owner)) {
+        rk_list_each (link, &owner->grants) {
+            const struct rk_grant *grant = RK_CONTAINER(link, struct rk_grant, owner_link);
+            for (uint32_t i = 0; i < grant->hold_count; i++) {
+                const struct rk_lock *lock = grant->holds[i].lock;
+                if (follow_queue(search, party, lock, lock->places.next)) return true;
+            }
+        }
+        rk_list_each (link, &owner->waits)
+            for (uint32_t i = 0; i < wait_at(link)->place_count; i++) {
+                const struct rk_place *place = &wait_at(link)->places[i];
+                if (follow_queue(search, party, place->lock, place->link.next)) return true;
+            }
+    }
+    return false;
+}
+
+/* A request at the end of a long queue waits for many, but few wait for it. So this first
+ * follows the waits backward for some steps, whatever their modes. False is certain. */
+static bool may_be_in_a_cycle(struct rk_owner *owner)
+{
+    struct backward_search search = {owner, BACKWARD_STEPS_MAX};
+    return start_may_wait_for(&search, owner);
+}
+
 /* Lowest priority, then youngest. */
 static struct rk_wait *worse(struct rk_wait *a, struct rk_wait *b)
 {
@@ -289,7 +340,7 @@ static enum rk_status break_one(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_owner *owner, bool *is_found)
 {
     struct search search = {.only_stuck = false};
-    search_from(machine, &search, owner);
+    if (may_be_in_a_cycle(owner)) search_from(machine, &search, owner);
     *is_found = search.closing != NULL;
     if (*is_found && search.has_any) {
         *is_found = start_is_stuck(machine, search.start);
