@@ -60,6 +60,7 @@ matrix/celery         20
 matrix/inventory      10
 upgrades/comparison   20
 upgrades/rolling      30
+upgrades/cost         20
 deploy/packages       100
 deploy/docker         20
 deploy/tutorial       40
@@ -395,6 +396,10 @@ step_matrix_inventory() {
 
 step_upgrades_comparison() { tests/compat/released/compare "$build" --jobs "$workers"; }
 step_upgrades_rolling() { tests/compat/released/upgrades "$build"; }
+step_upgrades_cost() {
+    build_bench
+    RUKUN_BUILD=$build RUKUN_SKIP_BUILD=1 ./dev bench regressions
+}
 
 build_dist() { cmd_release; }
 

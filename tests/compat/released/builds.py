@@ -64,27 +64,35 @@ def extract(release: str, folder: pathlib.Path) -> None:
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
-def build_release(release: str) -> Build:
-    """Builds it once for this system. build/released-COMMIT links to the result."""
-    system = subprocess.check_output(["gcc", "--version"]) + repr((sys.version, C_FLAGS)).encode()
+def build_commit(commit: str, flags: str, target: str) -> pathlib.Path:
+    """Builds it once for this system, and returns its source directory."""
+    system = subprocess.check_output(["gcc", "--version"]) + repr((sys.version, flags)).encode()
     cache = pathlib.Path(os.environ.get("RUKUN_CACHE") or ROOT / "build")
-    source = cache / "releases" / f"{release}-{hashlib.sha256(system).hexdigest()[:12]}"
-    folder, link = source / "build/release", ROOT / "build" / f"released-{release}"
+    source = cache / "releases" / f"{commit}-{hashlib.sha256(system).hexdigest()[:12]}"
+    folder = source / "build/release"
     source.mkdir(parents=True, exist_ok=True)
     with open(source / "state", "a+") as state:
         fcntl.flock(state, fcntl.LOCK_EX)
         state.seek(0)
         if not state.read():
-            print(f"building {release}", flush=True)
-            extract(release, source)
+            print(f"building {commit}", flush=True)
+            extract(commit, source)
             launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
             run_quietly("cmake", "-S", source, "-B", folder, "-G", "Ninja", *launcher,
                         "-DCMAKE_C_COMPILER=gcc", f"-DPython3_EXECUTABLE={PYTHON}", "-DRK_TESTS=OFF",
-                        "-DRK_LTO=OFF", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={C_FLAGS}")
-            run_quietly("cmake", "--build", folder, "-j", str(CPUS), "--target", "product")
+                        "-DRK_LTO=OFF", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={flags}")
+            run_quietly("cmake", "--build", folder, "-j", str(CPUS), "--target", target)
             state.write("built\n")
+    return source
+
+
+def build_release(release: str) -> Build:
+    """build/released-COMMIT links to the result."""
+    source, link = build_commit(release, C_FLAGS, "product"), ROOT / "build" / f"released-{release}"
+    with open(source / "state") as state:
+        fcntl.flock(state, fcntl.LOCK_EX)
         if link.resolve() != source.resolve():
             run_quietly("rm", "-rf", link)
             link.parent.mkdir(exist_ok=True)
             link.symlink_to(source)
-    return Build(folder)
+    return Build(source / "build/release")
