@@ -25,7 +25,7 @@ static inline uint64_t rk_period_stored(uint64_t period_ms)
 
 static inline uint64_t rk_period_ms(uint64_t stored)
 {
-    return stored != 0 ? stored : RK_PERIOD_DEFAULT_MS;
+    return stored != 0 ? stored : (uint64_t)RK_PERIOD_DEFAULT_MS;
 }
 
 static inline bool rk_period_is_valid(uint64_t stored)
