@@ -19,6 +19,8 @@ typedef struct rukun_queue_statistics {
     uint64_t bytes;     /* of all these, with their overhead */
     /* Totals. `failed` counts the nacks and timeouts, and `expired` the TTLs. */
     uint64_t published, delivered, acked, failed, expired;
+    uint64_t plans;  /* tenants with a plan */
+    uint64_t pauses; /* paused tenants and ordering groups */
 } rukun_queue_statistics;
 
 static inline void rukun_queue_statistics_init(rukun_queue_statistics *stats)

@@ -260,6 +260,7 @@ typedef struct rukun_job {
     rukun_message progress; /* its data is NULL if there is none */
     rukun_message result;   /* likewise */
     const char *revision;   /* it changes with the state, the attempts and the progress */
+    const char *message_id; /* set only by rukun_queue_status_by_key */
 } rukun_job;
 
 typedef struct rukun_failure {
@@ -294,6 +295,19 @@ rukun_queue_updates(rukun_client *client, const char *id, uint64_t wait_ms,
                     void *context, rukun_error *err);
 RUKUN_API const rukun_job *rukun_list_job(const rukun_list *list);
 RUKUN_API const rukun_failure *rukun_list_failure(const rukun_list *list, size_t index);
+
+/* Like rukun_queue_status and rukun_queue_cancel, for the job that holds a unique key. The
+ * second also deletes a debounced job that this one waits for. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_status_by_key(rukun_list **out,
+                                                                  rukun_client *client,
+                                                                  const char *topic,
+                                                                  const char *key,
+                                                                  rukun_error *err);
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_cancel_by_key(rukun_client *client,
+                                                                  const char *topic,
+                                                                  const char *key,
+                                                                  int *deleted,
+                                                                  rukun_error *err);
 
 #ifdef __cplusplus
 }

@@ -326,7 +326,7 @@ static enum rk_status ids_take(struct rukun_pending *pending, struct rk_reply *r
     pending->ids = rk_calloc(ids.count, RUKUN_ID_SIZE);
     if (pending->ids == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     pending->id_count = ids.count;
-    pending->number = pending->op == RK_OP_QUEUE_PUBLISH && reply->found; /* a duplicate */
+    pending->number = pending->op == RK_OP_QUEUE_PUBLISH ? rk_publish_outcome(reply) : 0;
     enum rk_status status = RK_OK;
     for (uint32_t i = 0; status == RK_OK && i < ids.count; i++)
         status = rk_id_take(pending->ids + (size_t)i * RUKUN_ID_SIZE, ids.items[i], err);

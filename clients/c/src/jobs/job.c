@@ -60,6 +60,34 @@ rukun_status rukun_queue_cancel(rukun_client *client, const char *id, int *delet
     return result == RUKUN_EGONE ? RUKUN_OK : result;
 }
 
+static enum rk_status key_call(struct rk_call **out, rukun_client *client, enum rk_op op,
+                               const char *topic, const char *key, rukun_error *err)
+{
+    if (key == NULL || key[0] == '\0')
+        return rk_error_set(err, RK_EINVAL, "key: must not be NULL or empty");
+    struct rk_request request = {.op = op, .forward = true};
+    RK_SET_TEXT(&request, TOPIC, topic, topic);
+    RK_SET_TEXT(&request, BY_KEY, unique_key, key);
+    return rk_request_call(out, client, &request, err);
+}
+
+rukun_status rukun_queue_cancel_by_key(rukun_client *client, const char *topic,
+                                       const char *key, int *deleted, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = key_call(&call, client, RK_OP_QUEUE_DELETE, topic, key, err);
+    rukun_status result = rk_wait_deleted(deleted, status, call, err);
+    return result == RUKUN_EGONE ? RUKUN_OK : result;
+}
+
+rukun_status rukun_queue_status_by_key(rukun_list **out, rukun_client *client,
+                                       const char *topic, const char *key, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = key_call(&call, client, RK_OP_QUEUE_JOB, topic, key, err);
+    return rk_wait_list(out, status, call, err);
+}
+
 rukun_status rukun_queue_status(rukun_list **out, rukun_client *client, const char *id,
                                 rukun_error *err)
 {

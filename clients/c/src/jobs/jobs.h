@@ -25,6 +25,9 @@ enum rk_status rk_request_call(struct rk_call **out, rukun_client *client,
 /* An operation that has only that name. */
 enum rk_status rk_name_call(struct rk_call **out, rukun_client *client, enum rk_op op,
                             const char *name, rukun_error *err);
+/* Sets `limit` and `after`. */
+enum rk_status rk_page_fill(struct rk_request *request, const rukun_list_opts *opts,
+                            rukun_error *err);
 /* An operation that also has `limit` and `after`. */
 enum rk_status rk_page_call(struct rk_call **out, rukun_client *client, enum rk_op op,
                             const char *name, const rukun_list_opts *opts,
@@ -67,6 +70,11 @@ enum rk_status rk_unsubscribe_call(struct rk_call **out, rukun_client *client,
                                    const char *topic, const char *to, rukun_error *err);
 enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,
                                const char *topic, uint32_t limit, rukun_error *err);
+/* These set fields of a request. */
+enum rk_status rk_state_fill(struct rk_request *request, rukun_message_state state,
+                             bool is_dead, rukun_error *err);
+enum rk_status rk_peek_fill(struct rk_request *request, const rukun_peek_opts *opts,
+                            rukun_error *err);
 enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
                             const rukun_peek_opts *opts, rukun_error *err);
 

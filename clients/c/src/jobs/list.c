@@ -77,6 +77,22 @@ TABLE(tenant_table, QUEUE_TENANTS, tenants, tenant_count, AS(TEXT, tenant, name)
 #undef LINE
 #undef ITEM
 
+#define LINE struct rk_control_line
+#define ITEM rukun_control
+TABLE(control_table, QUEUE_CONTROLS, controls, control_count, SAME(TEXT, tenant),
+      SAME(TEXT, group), SAME(U64, in_flight_max), SAME(U64, rate_max),
+      SAME(U64, rate_period_ms), SAME(BYTE, paused), AS(U64, resume_at, resume_at_ms));
+#undef LINE
+#undef ITEM
+
+#define LINE struct rk_group_line
+#define ITEM rukun_blocked_group
+TABLE(group_table, QUEUE_GROUPS, groups, group_count, SAME(TEXT, group),
+      AS(TEXT, id, message_id), SAME(TEXT, state), SAME(TEXT, reason), SAME(TEXT, tenant),
+      SAME(U64, messages));
+#undef LINE
+#undef ITEM
+
 #define LINE struct rk_outbox_line
 #define ITEM rukun_outbox
 TABLE(outbox_table, QUEUE_OUTBOX, outboxes, outbox_count, SAME(TEXT, topic), SAME(TEXT, to),
@@ -163,7 +179,7 @@ static const struct table *table_of(enum rk_op op)
     static const struct table *const tables[] = {
         &subscription_table, &tenant_table, &outbox_table,   &consumer_table,
         &peeked_table,       &holder_table, &schedule_table, &quota_table,
-        &failure_table,      &member_table};
+        &failure_table,      &member_table, &control_table,  &group_table};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
         if (tables[i]->op == op) return tables[i];
     return NULL;
@@ -302,6 +318,8 @@ enum rk_status rk_listing_take(rukun_list **out, const struct rk_call *call,
         status = job_take(list, call->client, reply->job);
     if (status == RK_OK && list->table == &failure_table)
         status = text_take(&list->job.revision, list, reply->revision);
+    if (status == RK_OK && list->table == &failure_table)
+        status = text_take(&list->job.message_id, list, reply->id);
     if (status == RK_OK) status = text_take(&list->after, list, reply->after);
     if (status != RK_OK) {
         rukun_list_free(list);
@@ -370,6 +388,16 @@ const rukun_subscription *rukun_list_subscription(const rukun_list *list, size_t
 const rukun_tenant *rukun_list_tenant(const rukun_list *list, size_t index)
 {
     return item_at(list, &tenant_table, index);
+}
+
+const rukun_control *rukun_list_control(const rukun_list *list, size_t index)
+{
+    return item_at(list, &control_table, index);
+}
+
+const rukun_blocked_group *rukun_list_blocked_group(const rukun_list *list, size_t index)
+{
+    return item_at(list, &group_table, index);
 }
 
 const rukun_outbox *rukun_list_outbox(const rukun_list *list, size_t index)

@@ -29,19 +29,26 @@ enum rk_status rk_name_call(struct rk_call **out, rukun_client *client, enum rk_
     return rk_request_call(out, client, &request, err);
 }
 
-enum rk_status rk_page_call(struct rk_call **out, rukun_client *client, enum rk_op op,
-                            const char *name, const rukun_list_opts *opts, rukun_error *err)
+enum rk_status rk_page_fill(struct rk_request *request, const rukun_list_opts *opts,
+                            rukun_error *err)
 {
     rukun_list_opts own;
     rukun_list_opts_init(&own);
     enum rk_status status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
     if (status != RK_OK) return status;
+    RK_SET_TEXT(request, AFTER, after, own.after);
+    request->limit = own.limit;
+    if (own.limit != 0) RK_SET(request, LIMIT);
+    return RK_OK;
+}
+
+enum rk_status rk_page_call(struct rk_call **out, rukun_client *client, enum rk_op op,
+                            const char *name, const rukun_list_opts *opts, rukun_error *err)
+{
     struct rk_request request;
     rk_request_about(&request, op, name);
-    RK_SET_TEXT(&request, AFTER, after, own.after);
-    request.limit = own.limit;
-    if (own.limit != 0) RK_SET(&request, LIMIT);
-    return rk_request_call(out, client, &request, err);
+    enum rk_status status = rk_page_fill(&request, opts, err);
+    return status == RK_OK ? rk_request_call(out, client, &request, err) : status;
 }
 
 rukun_limit_result rk_limit_result(const struct rk_reply *reply)

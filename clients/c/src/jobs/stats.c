@@ -31,7 +31,9 @@ static void topic_stats_take(void *out, const struct rk_reply *reply)
                                   .delivered = from->delivered,
                                   .acked = from->acked,
                                   .failed = from->failed,
-                                  .expired = from->expired};
+                                  .expired = from->expired,
+                                  .plans = from->plans,
+                                  .pauses = from->pauses};
     stats_copy(out, &own, sizeof(own));
 }
 

@@ -64,29 +64,42 @@ enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,
     return rk_page_call(out, client, RK_OP_QUEUE_TENANTS, topic, &opts, err);
 }
 
-enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
-                            const rukun_peek_opts *opts, rukun_error *err)
+enum rk_status rk_state_fill(struct rk_request *request, rukun_message_state state,
+                             bool is_dead, rukun_error *err)
 {
     static const uint8_t states[] = {RK_STATE_ANY, RK_STATE_READY, RK_STATE_DELAYED,
                                      RK_STATE_IN_FLIGHT};
+    if ((unsigned)state > RUKUN_STATE_IN_FLIGHT)
+        return rk_error_set(err, RK_ERANGE, "state: %d is out of range (0 to 3)",
+                            (int)state);
+    request->state = states[state];
+    if (state != RUKUN_STATE_ANY) RK_SET(request, STATE);
+    request->dead = is_dead;
+    if (is_dead) RK_SET(request, DEAD);
+    return RK_OK;
+}
+
+enum rk_status rk_peek_fill(struct rk_request *request, const rukun_peek_opts *opts,
+                            rukun_error *err)
+{
     rukun_peek_opts own;
     rukun_peek_opts_init(&own);
     enum rk_status status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
     if (status != RK_OK) return status;
-    if ((unsigned)own.state > RUKUN_STATE_IN_FLIGHT)
-        return rk_error_set(err, RK_ERANGE, "state: %d is out of range (0 to 3)",
-                            (int)own.state);
+    RK_SET_TEXT(request, AFTER, after, own.after);
+    RK_SET_TEXT(request, SEARCH, search, own.search);
+    request->limit = own.limit;
+    if (own.limit != 0) RK_SET(request, LIMIT);
+    return rk_state_fill(request, own.state, own.dead != 0, err);
+}
+
+enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
+                            const rukun_peek_opts *opts, rukun_error *err)
+{
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_PEEK, topic);
-    RK_SET_TEXT(&request, AFTER, after, own.after);
-    RK_SET_TEXT(&request, SEARCH, search, own.search);
-    request.limit = own.limit;
-    if (own.limit != 0) RK_SET(&request, LIMIT);
-    request.state = states[own.state];
-    if (own.state != RUKUN_STATE_ANY) RK_SET(&request, STATE);
-    request.dead = own.dead != 0;
-    if (request.dead) RK_SET(&request, DEAD);
-    return rk_request_call(out, client, &request, err);
+    enum rk_status status = rk_peek_fill(&request, opts, err);
+    return status == RK_OK ? rk_request_call(out, client, &request, err) : status;
 }
 
 rukun_status rukun_queue_configure(rukun_client *client, const char *topic,

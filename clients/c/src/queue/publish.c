@@ -42,7 +42,13 @@ static enum rk_status unique_fill(struct rk_message_in *out, const rukun_publish
                                   rukun_error *err)
 {
     static const uint8_t scopes[] = {RK_UNIQUE_ACKED, RK_UNIQUE_QUEUED, RK_UNIQUE_WINDOW};
+    if (opts->delay_max_ms != 0 && opts->replace == 0)
+        return rk_error_set(err, RK_EINVAL, "delay_max_ms: requires replace");
+    if (opts->replace != 0 && (opts->unique == NULL || opts->unique[0] == '\0'))
+        return rk_error_set(err, RK_EINVAL, "replace: requires a unique key");
     if (opts->unique == NULL) return RK_OK;
+    out->replaces = opts->replace != 0;
+    out->delay_max_ms = opts->delay_max_ms;
     if (opts->unique_scope < 0 || opts->unique_scope > RUKUN_UNIQUE_WINDOW)
         return rk_error_set(err, RK_ERANGE, "unique_scope: %d is out of range (0 to 2)",
                             (int)opts->unique_scope);
@@ -140,6 +146,12 @@ enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err)
     return RK_OK;
 }
 
+int rk_publish_outcome(const struct rk_reply *reply)
+{
+    if (reply->replaced) return RUKUN_REPLACED;
+    return reply->found ? RUKUN_DUPLICATE : 0;
+}
+
 enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_message *message,
                                const rukun_publish_opts *opts, bool is_detailed,
@@ -189,7 +201,7 @@ rukun_status rukun_queue_publish_detailed(rukun_client *client, const char *topi
     struct rk_reply reply;
     status = rk_call_wait(call, &arena, &reply, err);
     if (status == RK_OK) {
-        if (duplicate != NULL) *duplicate = reply.found;
+        if (duplicate != NULL) *duplicate = rk_publish_outcome(&reply);
         if (id != NULL) status = rk_id_take(id, reply.id, err);
         if (status != RK_OK) rk_error_set_unknown(err);
         rk_call_free(call);
