@@ -94,6 +94,8 @@ static const struct option publish_options[] = {
     OPTION(rukun_publish_opts, fence_name, TEXT),
     OPTION(rukun_publish_opts, tenant, TEXT),
     OPTION(rukun_publish_opts, jobset, TEXT),
+    OPTION(rukun_publish_opts, replace, BOOLEAN),
+    OPTION(rukun_publish_opts, delay_max_ms, UINT64),
     OPTION_END,
 };
 

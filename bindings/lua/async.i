@@ -24,7 +24,7 @@ static int ids_push(lua_State *L, const rukun_pending *ended)
         lua_rawseti(L, -2, (lua_Integer)i + 1);
     }
     if (rukun_pending_number(ended) == 0) return 1;
-    lua_pushboolean(L, 1); /* a duplicate */
+    lua_pushinteger(L, (lua_Integer)rukun_pending_number(ended)); /* as `duplicate` */
     return 2;
 }
 

@@ -458,7 +458,7 @@ NUMBER_OUT(uint64_t, version, lua_pushinteger)
 NUMBER_OUT(uint64_t, fence, lua_pushinteger)
 NUMBER_OUT(int64_t, value, lua_pushinteger)
 NUMBER_OUT(int, deleted, lua_pushboolean)
-NUMBER_OUT(int, duplicate, lua_pushboolean)
+NUMBER_OUT(int, duplicate, lua_pushinteger)
 
 %typemap(in, numinputs=0) size_t *size (size_t temp = 0) %{ $1 = &temp; %}
 %typemap(out) const void * %{ %}

@@ -42,7 +42,7 @@ OUT(rukun_completions)
 %nothread rukun_call_start;
 
 %{
-/* The ID of a duplicate is followed by True, if the publish has asked for that. */
+/* RUKUN_DUPLICATE or RUKUN_REPLACED follows the ID, if the response says so. */
 static PyObject *ids_of(const rukun_pending *ended)
 {
     PyObject *list = PyList_New(0);
@@ -52,8 +52,11 @@ static PyObject *ids_of(const rukun_pending *ended)
         if (text == NULL || PyList_Append(list, text) != 0) Py_CLEAR(list);
         Py_XDECREF(text);
     }
-    if (list != NULL && rukun_pending_number(ended) != 0 && PyList_Append(list, Py_True) != 0)
-        Py_CLEAR(list);
+    if (list != NULL && rukun_pending_number(ended) != 0) {
+        PyObject *outcome = PyLong_FromLongLong(rukun_pending_number(ended));
+        if (outcome == NULL || PyList_Append(list, outcome) != 0) Py_CLEAR(list);
+        Py_XDECREF(outcome);
+    }
     return list;
 }
 

@@ -202,7 +202,10 @@ OUT(rukun_near)
 %typemap(argout) int *deleted {
     $result = output_add($result, PyBool_FromLong(*$1));
 }
-%apply int *deleted { int *duplicate };
+%typemap(in, numinputs=0) int *duplicate (int temp = 0) { $1 = &temp; }
+%typemap(argout) int *duplicate {
+    $result = output_add($result, PyLong_FromLong(*$1));
+}
 
 %typemap(in, numinputs=0) size_t *size (size_t temp = 0) { $1 = &temp; }
 %typemap(out) const void * { $result = NULL; }

@@ -3,6 +3,7 @@
 
 local json = require "rukun.json"
 local options_of = require "rukun.options"
+local selection = require "rukun.selection"
 
 local milliseconds, check, set = options_of.milliseconds, options_of.check, options_of.set
 
@@ -49,10 +50,39 @@ end
 
 -- topics ---------------------------------------------------------------------------------
 
-for _, verb in ipairs({ "info", "stats", "pause", "resume", "purge" }) do
-    Queue[verb] = function(self, fields)
-        return self.client:call("queue." .. verb, with({ topic = self.topic }, fields))
+-- The fields of a request about the whole topic. A selector is rejected, because the same code
+-- would reach the whole topic on the day that its value is nil.
+local function whole_topic(queue, fields)
+    local request = with({ topic = queue.topic }, fields)
+    if request.tenant ~= nil or request.group ~= nil then
+        error("use queue:tenant(name) or queue:group(name) to select messages", 3)
     end
+    return request
+end
+
+for _, verb in ipairs({ "info", "stats", "resume", "purge" }) do
+    Queue[verb] = function(self, fields)
+        return self.client:call("queue." .. verb, whole_topic(self, fields))
+    end
+end
+
+--- Stops delivery for `duration` seconds (nil: until resume). Publishing still works.
+function Queue:pause(duration)
+    local fields = type(duration) == "table" and duration or
+        { for_ms = selection.pause_ms(duration) }
+    return self.client:call("queue.pause", whole_topic(self, fields))
+end
+
+Queue.tenant, Queue.group = selection.tenant, selection.group
+
+--- The paused groups, and then the tenants with a plan or a pause, as queue.controls returns them.
+function Queue:controls()
+    return list(self.client, "queue.controls", "controls", { topic = self.topic })
+end
+
+--- The groups whose first message is in flight, paused or delayed, as queue.groups returns them.
+function Queue:blocked_groups()
+    return list(self.client, "queue.groups", "groups", { topic = self.topic })
 end
 
 --- Changes the settings that are given, with the names and units of queue.configure. For a limit,
@@ -65,7 +95,7 @@ end
 --- Requeues all dead letters that exist now: { ok = true, count = N }, or nil, message, code.
 --- fields: to (any topic), limit, ids. It stops early if the destination is full.
 function Queue:redrive(fields)
-    local request = with({ topic = self.topic }, fields)
+    local request = whole_topic(self, fields)
     local limit = request.limit or math.huge
     local wanted, total = limit, 0
     if request.ids or type(limit) ~= "number" or limit <= PAGE then
@@ -156,12 +186,27 @@ function Queue:status(id)
     return self.client:call("queue.job", { topic = self.topic, id = id })
 end
 
---- Deletes the job in any state. Returns whether it existed; or nil, message, code.
-function Queue:cancel(id)
+--- Like status, for the job that holds a unique key. It also has the job's `id`.
+function Queue:status_by_key(key)
+    return self.client:call("queue.job", { topic = self.topic,
+                                           unique_key = selection.required_name(key, "key") })
+end
+
+local function cancel(queue, fields)
     local response, message, code, details =
-        self.client:call("queue.delete", { topic = self.topic, id = id })
+        queue.client:call("queue.delete", with({ topic = queue.topic }, fields))
     if code == "gone" then return false end
     return field("deleted", response, message, code, details)
+end
+
+--- Deletes the job in any state. Returns whether it existed; or nil, message, code.
+function Queue:cancel(id)
+    return cancel(self, { id = id })
+end
+
+--- Like cancel, for the job that holds a unique key, and a debounced job that it waits for.
+function Queue:cancel_by_key(key)
+    return cancel(self, { unique_key = selection.required_name(key, "key") })
 end
 
 local ended_states = set("done", "dead", "removed", "complete", "cancelled", "expired")
@@ -382,7 +427,8 @@ function jobs.extend_client(class, take)
 end
 
 local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "priority", "ttl",
-                            "raw", "headers", "unique", "unique_until", "deliver_at", "jobset")
+                            "raw", "headers", "unique", "unique_until", "deliver_at", "jobset",
+                            "replace", "delay_max")
 
 jobs.follow_up_known = follow_up_known
 
@@ -406,13 +452,18 @@ end
 
 --- The options of publish as the fields of a request.
 function jobs.message_fields(topic, options)
+    if options.replace and not options.unique then error("replace: requires a unique key", 3) end
+    if options.delay_max and not options.replace then error("delay_max: requires replace", 3) end
     return {
         topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
         delay_ms = milliseconds(options.delay, "delay", 3), priority = options.priority,
         ttl_ms = milliseconds(options.ttl, "ttl", 3), headers = jobs.carried(options.headers),
         deliver_at = milliseconds(options.deliver_at, "deliver_at", 3),
         fence = options.fence, fence_name = options.fence_name, jobset = options.jobset,
-        unique = options.unique and { key = options.unique, scope = options.unique_until },
+        unique = options.unique and {
+            key = options.unique, scope = options.unique_until, replace = options.replace or nil,
+            delay_max_ms = milliseconds(options.delay_max, "delay_max", 3),
+        },
     }
 end
 

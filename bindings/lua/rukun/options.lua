@@ -96,11 +96,11 @@ end
 
 -- For these options, the core and the cluster would take 0 for "not set".
 local positive = options.set("ttl", "soft_ttl", "fence", "lease", "max_hold", "visibility", "max",
-                             "session_ttl", "deadline", "every", "per", "keep")
+                             "session_ttl", "deadline", "every", "per", "keep", "delay_max")
 
 -- A setting such as "false" would count as true.
 local flags = options.set("shared", "reentrant", "stale_reads", "if_absent", "keepalive", "near",
-                          "atomic")
+                          "atomic", "replace")
 
 --- Rejects unknown options, and numbers that would turn a safeguard off.
 function options.check(given, known)

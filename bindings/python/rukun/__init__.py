@@ -43,6 +43,7 @@ from .queue import Job, Queue
 from .queues import Queues
 from .records import JobSetInfo, JobSetResult, JobStatus, Published
 from .schedule import Schedule
+from .selection import Selection, Tenant
 from .serializers import Serializer, TypedSerializer
 from .tasks import AsyncTicket, Task, Ticket
 
@@ -60,5 +61,6 @@ __all__ = [
     "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
     "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
     "HungHandlers",
-    "JobSetResult", "Extension", "AsyncTicket", "JobFailed", "Task", "Ticket",
+    "JobSetResult", "Extension", "AsyncTicket", "JobFailed", "Task", "Ticket", "Selection",
+    "Tenant",
 ]

@@ -31,7 +31,8 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
                     unique_until: str = "acked",
                     deliver_at: datetime.datetime | float | None = None,
                     fence: int | None = None, fence_name: str | None = None,
-                    tenant: str | None = None, jobset: str | None = None) -> dict[str, Any]:
+                    tenant: str | None = None, jobset: str | None = None, replace: bool = False,
+                    delay_max: Duration | None = None) -> dict[str, Any]:
     """Converts the options of `Queue.publish` to those of librukun."""
     carried: dict[str, str] = {}
     for inject in _carriers:
@@ -40,6 +41,12 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
         headers = carried | dict(headers or {})
     if unique_until not in ("acked", "queued", "window"):
         raise ValueError(f"unique_until: expected acked, queued or window, got {unique_until!r}")
+    if not isinstance(replace, bool):
+        raise TypeError(f"replace: expected bool, got {type(replace).__name__}")
+    if replace and not unique:
+        raise ValueError("replace: requires a unique key")
+    if delay_max is not None and not replace:
+        raise ValueError("delay_max: requires replace=True")
     if isinstance(deliver_at, datetime.datetime):
         if deliver_at.tzinfo is None:
             raise ValueError("deliver_at: the datetime has no time zone; set tzinfo")
@@ -47,6 +54,7 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
     return values.options(
         headers=None if headers is None else dict(headers), unique=unique,
         unique_scope=None if unique is None else unique_until,
+        replace=replace or None, delay_max_ms=values.optional(delay_max, "delay_max"),
         deliver_at_ms=None if deliver_at is None
         else values.moment(deliver_at, "deliver_at"),
         fence=values.number(fence, "fence"), fence_name=fence_name,
@@ -60,7 +68,9 @@ def request_fields(options: dict[str, Any]) -> dict[str, Any]:
     """Converts the result of `publish_options` to the fields of a message in a request."""
     fields = dict(options)
     if "unique" in fields:
-        fields["unique"] = {"key": fields["unique"], "scope": fields.pop("unique_scope")}
+        fields["unique"] = {"key": fields["unique"], "scope": fields.pop("unique_scope", "acked"),
+                            **{name: fields.pop(name) for name in ("replace", "delay_max_ms")
+                               if name in fields}}
     if "deliver_at_ms" in fields:
         fields["deliver_at"] = fields.pop("deliver_at_ms")
     return fields
@@ -83,12 +93,14 @@ class Message:
                  delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
                  headers: Mapping[str, str] | None = None, unique: str | None = None,
                  unique_until: str = "acked", deliver_at: datetime.datetime | float | None = None,
-                 tenant: str | None = None, jobset: str | None = None):
+                 tenant: str | None = None, jobset: str | None = None, replace: bool = False,
+                 delay_max: Duration | None = None):
         self.topic = topic
         self.data = data
         with tracing.create(topic):
             self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
-                                            unique_until, deliver_at, tenant=tenant, jobset=jobset)
+                                            unique_until, deliver_at, tenant=tenant, jobset=jobset,
+                                            replace=replace, delay_max=delay_max)
         self._own_headers = frozenset(headers or ())
         if (created := created_by_handler.get()) is not None and not created:
             created.append(True)

@@ -74,15 +74,16 @@ def redrive(topic: str, to: str | None, limit: int | None,
 
 
 def peek(topic: str, dead: bool, limit: int, state: str | None,
-         search: str | None) -> Steps[list[dict[str, Any]]]:
+         search: str | None, **selector: str) -> Steps[list[dict[str, Any]]]:
     """A page holds at most 1,000 messages, and fewer if they are large."""
     found: dict[str, dict[str, Any]] = {}
     after = None
     while True:
         size = min(limit, _PAGE_MAX) if isinstance(limit, int) else limit
         try:
-            page = yield "queue.peek", values.options(topic=topic, dead=dead, limit=size,
-                                                      after=after, state=state, search=search)
+            page = yield "queue.peek", values.options(
+                topic=topic, dead=dead, limit=size, after=after, state=state, search=search,
+                **selector)
         except errors.Gone:
             if after is None:
                 raise
@@ -94,9 +95,24 @@ def peek(topic: str, dead: bool, limit: int, state: str | None,
             return list(found.values())[:limit]
 
 
-def cancel(topic: str, id: str) -> Steps[bool]:
+def change_all(operation: str, **fields: Any) -> Steps[int]:
+    """Repeats the redrive or removal of a selection to the end, and adds up its counts."""
+    total, after = 0, None
+    while True:
+        try:
+            page = yield operation, values.options(**fields, after=after)
+        except errors.Error as error:
+            if total > 0:
+                error.outcome = "unknown"
+            raise
+        total += int(page["count"])
+        if not (after := page.get("after")):
+            return total
+
+
+def cancel(topic: str, id: str, field: str = "id") -> Steps[bool]:
     try:
-        return bool((yield "queue.delete", {"topic": topic, "id": id})["deleted"])
+        return bool((yield "queue.delete", {"topic": topic, field: id})["deleted"])
     except errors.Gone:
         return False
 

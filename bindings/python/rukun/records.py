@@ -7,14 +7,29 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal, NamedTuple, TypedDict
 
+from . import _rukun
+
 ENDED_STATES = ("done", "dead", "removed")
 Ending = Literal["done", "dead", "removed"]
 
 
-class Published(NamedTuple):
+class _Published(NamedTuple):
     id: str
     #: Nothing was stored, and `id` is that of the first message.
     duplicate: bool = False
+
+
+class Published(_Published):
+    """Unpacks as (id, duplicate)."""
+
+    #: A waiting job took the data, because of `replace`.
+    replaced: bool = False
+
+    @classmethod
+    def _of(cls, id: str, outcome: int = 0) -> Published:
+        published = cls(id, outcome == _rukun.DUPLICATE)
+        published.replaced = outcome == _rukun.REPLACED
+        return published
 
 
 class _Subscription(TypedDict):
@@ -33,6 +48,35 @@ class Tenant(TypedDict):
     delayed: int
     in_flight: int
     bytes: int
+
+
+class _Control(TypedDict):
+    paused: bool
+
+
+class Control(_Control, total=False):
+    """The plan and the pause of a tenant, or the pause of an ordering group."""
+
+    tenant: str
+    group: str
+    in_flight_max: int
+    rate_max: int
+    rate_period_ms: int
+    resume_at: int
+
+
+class _BlockedGroup(TypedDict):
+    group: str
+    id: str
+    state: Literal["in_flight", "paused", "delayed"]
+    messages: int
+
+
+class BlockedGroup(_BlockedGroup, total=False):
+    """`id`, `state`, `reason` and `tenant` are those of the group's first message."""
+
+    reason: str
+    tenant: str
 
 
 class Outbox(TypedDict):
@@ -129,6 +173,8 @@ class JobStatus:
     progress: Any = None
     result: Any = None
     tries: list[Failure] = dataclasses.field(default_factory=list)
+    #: The message ID. Only `Queue.status_by_key` sets it.
+    id: str | None = None
 
     @property
     def has_ended(self) -> bool:

@@ -16,7 +16,8 @@ _DAY_MS = 86_400_000
 _NAMES = {"publish_id": "id", "group": "group", "unique": "unique", "tenant": "tenant",
           "fence_name": "fence_name"}
 _NUMBERS = {"priority": ("priority", 9), "delay_ms": ("delay in ms", 30 * _DAY_MS),
-            "ttl_ms": ("ttl in ms", 365 * _DAY_MS), "fence": ("fence", 2**53 - 1)}
+            "ttl_ms": ("ttl in ms", 365 * _DAY_MS), "fence": ("fence", 2**53 - 1),
+            "delay_max_ms": ("delay_max in ms", 30 * _DAY_MS)}
 
 
 def check_options(topic: str, options: dict[str, Any]) -> None:
@@ -37,6 +38,12 @@ def check_options(topic: str, options: dict[str, Any]) -> None:
                                          "of them", "delay")
     if 0 < options.get("ttl_ms", 0) <= options.get("delay_ms", 0):
         raise _out_of_bounds("ttl", "the message would expire before it is due; add the delay")
+    if options.get("replace") and (options.keys() & {"group", "jobset"}
+                                   or options["unique_scope"] != "acked"):
+        raise errors.make(_rukun.EINVAL, "replace: cannot be combined with group, jobset or "
+                                         "unique_until", "replace")
+    if 0 < options.get("delay_max_ms", 0) < options.get("delay_ms", 0):
+        raise errors.make(_rukun.EINVAL, "delay_max: must be at least the delay", "delay_max")
     if "fence_name" in options and not options.get("fence"):
         raise errors.make(_rukun.EINVAL, "fence: required when fence_name is set", "fence")
     headers = options.get("headers", {})

@@ -11,6 +11,7 @@ from typing import Any
 
 from .. import _rukun, errors, values
 from ..client import deadline
+from ..messages import request_fields
 from .table import Row
 
 log = logging.getLogger("rukun")
@@ -85,14 +86,9 @@ def _batch_message(row: Row) -> dict[str, Any] | None:
     if row.encoding != _rukun.JSON:
         return None
     try:
-        message = {**_options(row), "data": json.loads(row.data)}
+        message = {**request_fields(_options(row)), "data": json.loads(row.data)}
     except (TypeError, ValueError):
         return None
-    if "deliver_at_ms" in message:
-        message["deliver_at"] = message.pop("deliver_at_ms")
-    if "unique" in message:
-        message["unique"] = {"key": message["unique"],
-                             "scope": message.pop("unique_scope", "acked")}
     return None if message.keys() & {"fence", "fence_name"} else message
 
 
