@@ -34,6 +34,11 @@ type PublishOptions struct {
 	Unique string
 	// UniqueScope defaults to UntilAcked.
 	UniqueScope UniqueScope
+	// Replace debounces: a waiting job with the key Unique takes this data and these options. If
+	// that job is in flight, this message waits for it.
+	Replace bool
+	// DelayMax is, with Replace, the longest delay after the first undelivered publish.
+	DelayMax time.Duration
 	// Group names messages that are delivered one at a time, in order.
 	Group string
 	// Priority is 0 to 9. The highest is delivered first.
@@ -85,6 +90,8 @@ type Published struct {
 	ID string
 	// Duplicate means that nothing was stored, because of PublishOptions.ID or Unique.
 	Duplicate bool
+	// Replaced means that a waiting job took the data, because of PublishOptions.Replace.
+	Replaced bool
 }
 
 // PublishDetailed is Publish, and also reports whether the message was a duplicate. It fails until
@@ -109,7 +116,7 @@ func (q *Queue) publish(ctx context.Context, data any, options []PublishOptions,
 		Headers: m.Headers, Tenant: m.Tenant, Fence: o.Fence, FenceName: o.FenceName,
 		ReportDuplicates: isDetailed, Jobset: o.JobSet,
 	}, &response)
-	return Published{response.ID, response.Duplicate}, err
+	return Published{response.ID, response.Duplicate, response.Replaced}, err
 }
 
 // PublishMany stores 1 to 1,000 messages in order, all or none, and returns their IDs. The options
@@ -221,10 +228,25 @@ func checkBatch(count int) error {
 	return nil
 }
 
+func (o PublishOptions) checkReplace() error {
+	switch {
+	case o.Replace && o.Unique == "":
+		return newError(ErrInvalid, "Replace requires a key in Unique")
+	case o.DelayMax != 0 && !o.Replace:
+		return newError(ErrInvalid, "DelayMax requires Replace")
+	case o.DelayMax < 0:
+		return newError(ErrOutOfBounds, "DelayMax: %v is negative", o.DelayMax)
+	}
+	return nil
+}
+
 func (c *Client) newMessage(ctx context.Context, name string, data any, o PublishOptions) (api.Message, error) {
 	value, err := encodeValue(name, data)
 	if err == nil {
-		err = checkPeriods(period{"TTL", o.TTL})
+		err = checkPeriods(period{"TTL", o.TTL}, period{"DelayMax", o.DelayMax})
+	}
+	if err == nil {
+		err = o.checkReplace()
 	}
 	if err != nil {
 		return api.Message{}, err
@@ -234,7 +256,8 @@ func (c *Client) newMessage(ctx context.Context, name string, data any, o Publis
 		Group: o.Group, TTLMs: nonZero(millis(o.TTL)), Headers: o.Headers, Tenant: o.Tenant,
 	}
 	if o.Unique != "" {
-		m.Unique = &api.Unique{Key: o.Unique, Scope: string(o.UniqueScope)}
+		m.Unique = &api.Unique{Key: o.Unique, Scope: string(o.UniqueScope), Replace: o.Replace,
+			DelayMaxMs: millis(o.DelayMax)}
 		if o.UniqueScope == "" {
 			m.Unique.Scope = string(UntilAcked)
 		}

@@ -43,6 +43,10 @@ export { Queue } from "./queue/queue";
 export type {
   HeaderCondition, Published, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
 } from "./queue/queue";
+export { Selection, Tenant } from "./queue/selection";
+export type {
+  PauseOptions, PlanOptions, RemoveOptions, SelectionRedriveOptions,
+} from "./queue/selection";
 export { Worker } from "./queue/worker";
 export type { HandlerOptions, WorkerOptions } from "./queue/worker";
 export type { QuotaLimits } from "./quota";

@@ -14,7 +14,8 @@ export function outOfBounds(field: string, why: string): RukunError {
 
 /** The flags that the SDK itself interprets. A text such as "false" would count as true. */
 const FLAGS = new Set(
-  ["shared", "reentrant", "keepalive", "nonBlocking", "vacancies", "verify", "keyByData"]);
+  ["shared", "reentrant", "keepalive", "nonBlocking", "vacancies", "verify", "keyByData",
+    "replace"]);
 
 /** Rejects unknown options. A misspelled `waitMs` would otherwise wait forever. */
 export function checkOptions(options: unknown, known: ReadonlySet<string>): void {

@@ -4,7 +4,7 @@ import { checkDefined, checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { isRukunError, withUnknownOutcome } from "../errors";
 import { optionNames, positiveInteger } from "../fields";
-import { QueuePeekMessage, QueuePeekResponse } from "../generated/api";
+import { QueuePeekMessage, QueuePeekRequest, QueuePeekResponse } from "../generated/api";
 import { encodeValue } from "../values";
 import { BATCH_MAX } from "./source";
 
@@ -32,7 +32,7 @@ const PEEK_OPTIONS = optionNames<PeekOptions>("dead", "state", "search");
 const REDRIVE_OPTIONS = optionNames<RedriveOptions>("to", "limit", "id", "data");
 
 /** @internal */
-export async function* peek(core: Core, topic: string,
+export async function* peek(core: Core, key: Pick<QueuePeekRequest, "topic" | "tenant" | "group">,
   options: PeekOptions): AsyncIterableIterator<QueuePeekMessage> {
   checkOptions(options, PEEK_OPTIONS);
   checkDefined(options, "dead", "state", "search");
@@ -42,7 +42,7 @@ export async function* peek(core: Core, topic: string,
   for (;;) {
     let page: QueuePeekResponse;
     try {
-      page = await core.request("queue.peek", { topic, dead, state, search, after }, options);
+      page = await core.request("queue.peek", { ...key, dead, state, search, after }, options);
     } catch (error) {
       if (after === undefined || !isRukunError(error, "gone")) throw error;
       after = undefined; // The message at the cursor was removed.

@@ -36,6 +36,13 @@ export interface UniqueOptions {
   unique?: string | undefined;
   /** How long the key is reserved: until the ack (default), the first delivery, or `dedupMs`. */
   uniqueUntil?: "acked" | "queued" | "window" | undefined;
+  /**
+   * Debounces: a waiting job with the key `unique` takes this data and these options. If that job
+   * is in flight, this message waits for it.
+   */
+  replace?: boolean | undefined;
+  /** With `replace`, the longest delay after the first undelivered publish. */
+  delayMaxMs?: number | undefined;
 }
 
 export interface FenceOptions {
@@ -84,8 +91,9 @@ export interface NextStep extends DeliveryOptions, UniqueOptions {
 /** @internal */
 export const MESSAGE_OPTIONS = ["group", "priority", "tenant", "ttlMs", "headers"] as const;
 const DELIVERY_OPTIONS = [...MESSAGE_OPTIONS, "id", "delayMs", "deliverAt"] as const;
+const UNIQUE_OPTIONS = ["unique", "uniqueUntil", "replace", "delayMaxMs"] as const;
 const PUBLISH_OPTIONS = optionNames<PublishOptions>(
-  ...DELIVERY_OPTIONS, "unique", "uniqueUntil", "fence", "fenceName", "jobSet");
+  ...DELIVERY_OPTIONS, ...UNIQUE_OPTIONS, "fence", "fenceName", "jobSet");
 const PUBLISH_MANY_OPTIONS = optionNames<PublishManyOptions>(
   ...DELIVERY_OPTIONS, "ids", "fence", "fenceName", "jobSet", "atomic");
 const PUBLISH_MESSAGES_OPTIONS =
@@ -95,7 +103,7 @@ const TRACE_HEADERS = new Set(["traceparent", "tracestate", "baggage"]);
 const CHUNK_MESSAGES = 1000;
 const CHUNK_BYTES = 512 << 10;
 const NEXT_STEP_FIELDS = new Set<keyof NextStep>(
-  [...DELIVERY_OPTIONS, "unique", "uniqueUntil", "topic", "data"]);
+  [...DELIVERY_OPTIONS, ...UNIQUE_OPTIONS, "topic", "data"]);
 const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>([...NEXT_STEP_FIELDS, "jobSet"]);
 
 /** @internal */
@@ -117,14 +125,23 @@ export function withInjected<O extends MessageOptions>(core: Core, options: O,
   return { ...options, headers: { ...Object.fromEntries(injected), ...options.headers } };
 }
 
+function uniqueOf(options: UniqueOptions): api.Message["unique"] {
+  const { unique: key, uniqueUntil: scope = "acked" } = options;
+  const replace = options.replace || undefined;
+  const limit = lifetimeMs("delayMaxMs", options.delayMaxMs);
+  if (replace && !key) throw invalid("replace", "requires a key in unique");
+  if (limit !== undefined && !replace) throw invalid("delayMaxMs", "requires replace");
+  return key === undefined ? undefined : { key, scope, replace, delay_max_ms: limit };
+}
+
 /** @internal */
 export function messageFields(data: unknown, name: string,
   options: DeliveryOptions & UniqueOptions): api.Message {
-  const { deliverAt, unique, uniqueUntil = "acked" } = options;
+  const { deliverAt } = options;
   return {
     data: encodeValue(data, name),
     publish_id: options.id,
-    unique: unique === undefined ? undefined : { key: unique, scope: uniqueUntil },
+    unique: uniqueOf(options),
     delay_ms: optionalMs("delayMs", options.delayMs),
     deliver_at: optionalMs("deliverAt", deliverAt?.valueOf()),
     priority: options.priority,
