@@ -54,6 +54,8 @@ HANDLES: dict[str, Callable[[Any], Any]] = {
     "Client": lambda client: client,
     "Cache": lambda client: client.cache("c"),
     "Queue": lambda client: client.queue("t"),
+    "Selection": lambda client: client.queue("t").group("g"),
+    "Tenant": lambda client: client.queue("t").tenant("a"),
     "Queues": lambda client: client.queues("t", "u"),
     "Job": lambda client: client.queue("t").take(),
     "JobSet": lambda client: client.queue("t").jobset("s"),
@@ -71,6 +73,8 @@ REQUIRED = {"ttl": 60, "limit": 2, "rate": 5, "visibility": 30, "delay": 5, "lea
 COMPANIONS: dict[str, dict[str, Any]] = {
     "publish_many": {"data": [1]}, "set": {"cron": "* * * * *"},
     "unique_until": {"unique": "u"}, "fence_name": {"fence": 7}, "lock": {"owner": "o"},
+    "replace": {"unique": "u"}, "delay_max": {"unique": "u", "replace": True},
+    "set_plan": {"in_flight_max": 2, "rate_max": 5},
     "semaphore": {"owner": "o"}, "locks": {"owner": "o"}}
 #: Methods whose **options are those of another function, in addition to their own.
 FORWARDED = {"publish_detailed": rukun.Queue.publish, "lock": rukun.Client.lock,

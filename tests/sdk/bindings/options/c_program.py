@@ -4,6 +4,7 @@ import pathlib
 import re
 
 #: For each struct: the members that its call requires, and that call with the options `&o`.
+#: IS(member) is 1 while that member is tried.
 CALLS = {
     "options": ('o.name = "n";', "use_client(&o)"),
     "put_opts": ("", 'rukun_cache_put(client, "c", "k", &one, &o, NULL, &err)'),
@@ -11,7 +12,8 @@ CALLS = {
                   'rukun_cache_fill(OUT, client, "c", "k", fill, NULL, &o, &err)'),
     "near_opts": ("", "use_near(&o)"),
     "lock_opts": ('o.owner = "o";', "use_lock(client, &o)"),
-    "publish_opts": ('o.unique = "u";', 'rukun_queue_publish(client, "t", &one, &o, NULL, &err)'),
+    "publish_opts": ('o.unique = "u"; o.replace = IS(delay_max_ms);',
+                     'rukun_queue_publish(client, "t", &one, &o, NULL, &err)'),
     "consume_opts": ("", 'rukun_queue_consume(OUT, client, "closed", &o, &err)'),
     "run_opts": ("", 'rukun_queue_run(client, "closed", handle, NULL, &o, &err)'),
     "submit_opts": ("", 'rukun_jobset_submit(client, "t", "s", &one, 1, &o, NULL, &err)'),
@@ -20,6 +22,8 @@ CALLS = {
     "topic_opts": ("", 'rukun_queue_configure(client, "t", &o, &err)'),
     "redrive_opts": ("", 'rukun_queue_redrive(client, "t", &o, NULL, &err)'),
     "peek_opts": ("", 'rukun_queue_peek(OUT, client, "t", &o, &err)'),
+    "remove_opts": ("", 'rukun_selection_remove(client, &tenant, &o, NULL, &err)'),
+    "plan_opts": ("o.rate_max = 5;", 'rukun_tenant_set_plan(client, "t", "a", &o, &err)'),
     "list_opts": ("", 'rukun_schedule_list(OUT, client, NULL, &o, &err)'),
     "schedule_opts": ('o.cron = "@daily";',
                       'rukun_schedule_set(client, "s", "t", &one, &o, NULL, &err)'),
@@ -33,6 +37,7 @@ static rukun_client *client;
 static rukun_error err;
 static void *result;
 static const rukun_message one = {"1", 1, RUKUN_JSON};
+static const rukun_selection tenant = {"t", RUKUN_BY_TENANT, "a"};
 static const char *const no_names[] = {NULL};
 static rukun_status fill(rukun_filling *f, void *c, rukun_error *e)
 { return rukun_filling_set(f, &one, e); }
@@ -104,12 +109,13 @@ def source(include: pathlib.Path) -> str:
     structs = dict(re.findall(r"struct rukun_(options|\w+_opts) \{(.*?)\}", text, re.DOTALL))
     assert structs.keys() == CALLS.keys()
     lines = [_PROLOGUE]
-    for struct, (required, call) in CALLS.items():
+    for struct, (template, call) in CALLS.items():
         for declaration in map(str.strip, structs[struct].split(";")):
             member = re.split(r"[ *]", declaration)[-1]
             # An empty list of endpoints would reach the default addresses.
             if member in ("", "struct_size", "endpoints") or not _values(declaration):
                 continue
+            required = re.sub(r"IS\((\w+)\)", lambda found: str(int(found[1] == member)), template)
             tries = [("unset", f"o.{member}")] * 2 + list(_values(declaration).items())
             for label, value in tries:
                 is_new = f"o.{member} != 0" if label == "zero" else "1"

@@ -11,9 +11,11 @@ end
 
 local VALUES = { zero = 0, empty = "", ["empty-table"] = {}, ["wrong-type"] = io.stdout }
 -- What an option needs in order to have a meaning.
-local COMPANIONS = { unique_until = { unique = "u" }, fence_name = { fence = 7 } }
+local COMPANIONS = { unique_until = { unique = "u" }, fence_name = { fence = 7 },
+                     replace = { unique = "u" }, delay_max = { unique = "u", replace = true } }
 -- The first would reach the default addresses, and the second needs `unique`, which is rejected.
-local SKIPPED = options.set("connect(endpoints)", "publish_many(unique_until)")
+local SKIPPED = options.set("connect(endpoints)", "publish_many(unique_until)",
+                            "publish_many(replace)", "publish_many(delay_max)")
 
 local function merged(...)
     local all = {}
@@ -51,6 +53,9 @@ local function calls_of(client, connect, endpoints)
         take = { function(o) return client:queue("closed"):take(o) end },
         queues = { function(o) return client:queues({ "closed", "u" }, o):take() end },
         peek = { function(o) return queue:peek(o) end },
+        remove = { function(o) return queue:tenant("a"):remove(o) end },
+        redrive = { function(o) return queue:tenant("a"):redrive(o) end },
+        set_plan = { function(o) return queue:tenant("a"):set_plan(o) end, { rate_max = 5 } },
         subscribe = { function(o) return queue:subscribe("u", nil, o) end },
         ack = { function(o) return job():ack(nil, o) end },
         follow_up = { function(o) return job():ack(nil, { publish = { o } }) end,

@@ -8,7 +8,10 @@ const VALUES = {
   "zero": 0, "empty": "", "undefined": undefined, "null": null, "wrong-type": new Map([[1, 2]]),
 };
 /** What an option needs in order to have a meaning. */
-const COMPANIONS = { uniqueUntil: { unique: "u" }, fenceName: { fence: 7 } };
+const COMPANIONS = {
+  uniqueUntil: { unique: "u" }, fenceName: { fence: 7 }, replace: { unique: "u" },
+  delayMaxMs: { unique: "u", replace: true },
+};
 const endpoints = process.argv[2];
 
 async function first(iterator) {
@@ -43,6 +46,10 @@ function callsOf(client) {
     "Queue.purge": [(o) => queue.purge(o)],
     "Queue.peek": [(o) => first(queue.peek(o))],
     "Queue.redrive": [(o) => queue.redrive(o)],
+    "Queue.pause": [(o) => queue.pause(o)],
+    "Tenant.remove": [(o) => queue.tenant("a").remove(o)],
+    "Tenant.redrive": [(o) => queue.tenant("a").redrive(o)],
+    "Tenant.setPlan": [(o) => queue.tenant("a").setPlan(o), { inFlightMax: 2, rateMax: 5 }],
     "Queue.subscribe": [(o) => queue.subscribe("u", o)],
     "Queue.tenants": [(o) => queue.tenants(o)],
     "Queue.wait": [(o) => queue.wait("m1", o)],

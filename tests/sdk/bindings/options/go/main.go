@@ -133,6 +133,10 @@ func tryQueues() {
 	fields(rukun.PublishOptions{Unique: "u"}, func(o rukun.PublishOptions) error { return second(queue.Publish(ctx, 1, o)) })
 	fields(rukun.PeekOptions{}, func(o rukun.PeekOptions) error { return second(queue.Peek(ctx, o)) })
 	fields(rukun.RedriveOptions{}, func(o rukun.RedriveOptions) error { return second(queue.Redrive(ctx, o)) })
+	tenant := queue.Tenant("a")
+	fields(rukun.RemoveOptions{}, func(o rukun.RemoveOptions) error { return second(tenant.Remove(ctx, o)) })
+	fields(rukun.SelectionRedriveOptions{}, func(o rukun.SelectionRedriveOptions) error { return second(tenant.Redrive(ctx, o)) })
+	fields(rukun.Plan{RateMax: 5}, func(o rukun.Plan) error { return tenant.SetPlan(ctx, o) })
 	fields(rukun.JobSetOptions{}, func(o rukun.JobSetOptions) error {
 		return second(queue.JobSet("s").Submit(ctx, []any{1}, o))
 	})

@@ -36,7 +36,8 @@ struct operation {
 };
 
 extern const struct operation client_operations[], lock_operations[], queue_operations[],
-    schedule_operations[], cache_operations[], callback_operations[], jobset_operations[];
+    schedule_operations[], cache_operations[], callback_operations[], jobset_operations[],
+    tenant_operations[];
 
 /* main.c */
 

@@ -64,8 +64,8 @@ static void send_error(const struct command *command, const char *code, const ch
 static const struct operation *operation_find(const char *name)
 {
     const struct operation *tables[] = {
-        client_operations, lock_operations,     queue_operations, schedule_operations,
-        cache_operations,  callback_operations, jobset_operations};
+        client_operations, lock_operations,     queue_operations,  schedule_operations,
+        cache_operations,  callback_operations, jobset_operations, tenant_operations};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
         for (const struct operation *at = tables[i]; at->name != NULL; at++)
             if (strcmp(at->name, name) == 0) return at;

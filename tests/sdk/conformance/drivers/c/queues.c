@@ -61,6 +61,13 @@ json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
     return job;
 }
 
+static void unique_of(rukun_publish_opts *opts, const struct command *command)
+{
+    opts->unique = text_of(command, "unique");
+    opts->replace = flag_of(command, "replace");
+    opts->delay_max_ms = number_of(command, "delay_max_ms", 0);
+}
+
 static rukun_status queue_publish(struct command *command)
 {
     rukun_header headers[LIST_MAX + 1] = {0}, *header = headers;
@@ -79,7 +86,7 @@ static rukun_status queue_publish(struct command *command)
     opts.tenant = text_of(command, "tenant");
     opts.jobset = text_of(command, "jobset");
     opts.headers = given != NULL ? headers : NULL;
-    opts.unique = text_of(command, "unique");
+    unique_of(&opts, command);
     opts.fence = number_of(command, "fence", 0);
     rukun_message message = message_of(field_of(command, "data"));
     char id[RUKUN_ID_SIZE];
@@ -91,7 +98,10 @@ static rukun_status queue_publish(struct command *command)
                                            &duplicate, &command->err)
             : rukun_queue_publish(command->client, topic, &message, &opts, id,
                                   &command->err);
-    if (duplicate >= 0) result_set(command, "duplicate", json_boolean(duplicate));
+    if (duplicate >= 0) {
+        result_set(command, "duplicate", json_boolean(duplicate == RUKUN_DUPLICATE));
+        result_set(command, "replaced", json_boolean(duplicate == RUKUN_REPLACED));
+    }
     if (status == RUKUN_OK) result_set(command, "message_id", json_string(id));
     return status;
 }
@@ -104,6 +114,7 @@ static rukun_status publish_messages(char *ids, struct command *command,
         const struct command own = {.request = json_array_get(field_of(command, "own"), i)};
         rukun_publish_opts_init(&all.opts[i]);
         all.opts[i].publish_id = text_of(&own, "id");
+        unique_of(&all.opts[i], &own);
         all.opts[i].priority = (int)number_of(&own, "priority", 0);
         all.items[i] = (rukun_follow_up){text_of(&own, "topic"), messages[i], &all.opts[i]};
     }
@@ -163,6 +174,7 @@ void follow_ups_of(struct follow_ups *out, const json_t *items)
     for (size_t i = 0; i < out->count; i++) {
         const struct command item = {.request = json_array_get(items, i)};
         rukun_publish_opts_init(&out->opts[i]);
+        unique_of(&out->opts[i], &item);
         out->opts[i].jobset = text_of(&item, "jobset");
         out->items[i] = (rukun_follow_up){
             text_of(&item, "topic"), message_of(field_of(&item, "data")), &out->opts[i]};

@@ -58,15 +58,25 @@ type command struct {
 	TimeoutMs                            millis  `json:"timeout_ms"`
 	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {
-		Topic, Jobset string
-		Data          value
+		Topic, Jobset, Unique string
+		Replace               bool
+		Data                  value
 	}
+
+	By            string
+	Dead, Replace bool
+	DelayMaxMs    millis  `json:"delay_max_ms"`
+	ForMs         *millis `json:"for_ms"`
+	InFlightMax   int64   `json:"in_flight_max"`
+	RateMax       int64   `json:"rate_max"`
+	RatePeriodMs  millis  `json:"rate_period_ms"`
 
 	Middleware []string
 	Atomic     *bool
 	Own        []struct {
-		Topic, ID string
-		Priority  int
+		Topic, ID, Unique string
+		Replace           bool
+		Priority          int
 	}
 
 	Deaf, Detailed, Quick, Echo bool

@@ -89,7 +89,7 @@ func receive(c *command) {
 
 func execute(ctx context.Context, c *command) fields {
 	for _, handlers := range []map[string]handler{clientHandlers, lockHandlers, queueHandlers,
-		scheduleHandlers, limiterHandlers, cacheHandlers, jobSetHandlers} {
+		scheduleHandlers, limiterHandlers, cacheHandlers, jobSetHandlers, tenantHandlers} {
 		if run, ok := handlers[c.Op]; ok {
 			result, err := run(ctx, c)
 			if err != nil {

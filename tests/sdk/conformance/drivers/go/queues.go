@@ -15,10 +15,11 @@ var queueHandlers = map[string]handler{
 	"queue.publish": func(ctx context.Context, c *command) (fields, error) {
 		options := rukun.PublishOptions{
 			ID: c.PublishID, Delay: c.DelayMs.duration(), Priority: c.Priority, Group: c.Group,
-			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence, JobSet: c.Jobset}
+			Tenant: c.Tenant, Headers: c.Headers, Unique: c.Unique, Fence: c.Fence, JobSet: c.Jobset,
+			Replace: c.Replace, DelayMax: c.DelayMaxMs.duration()}
 		if c.Detailed {
 			published, err := c.queue().PublishDetailed(ctx, c.Data.native, options)
-			return fields{"message_id": published.ID, "duplicate": published.Duplicate}, err
+			return fields{"message_id": published.ID, "duplicate": published.Duplicate, "replaced": published.Replaced}, err
 		}
 		id, err := c.queue().Publish(ctx, c.Data.native, options)
 		return fields{"message_id": id}, err
@@ -110,7 +111,8 @@ func publishMany(ctx context.Context, c *command) (_ fields, err error) {
 		message := rukun.Message{Data: item.native}
 		if c.Own != nil {
 			own := c.Own[i]
-			message.Topic, message.Options = own.Topic, rukun.PublishOptions{ID: own.ID, Priority: own.Priority}
+			message.Topic, message.Options = own.Topic, rukun.PublishOptions{ID: own.ID,
+				Unique: own.Unique, Replace: own.Replace, Priority: own.Priority}
 		}
 		items, messages = append(items, item.native), append(messages, message)
 	}
@@ -254,7 +256,7 @@ func (c *command) ackOptions() (options rukun.AckOptions) {
 	options.Result = c.Value.native
 	for _, item := range c.Publish {
 		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native,
-			Options: rukun.PublishOptions{JobSet: item.Jobset}})
+			Options: rukun.PublishOptions{JobSet: item.Jobset, Unique: item.Unique, Replace: item.Replace}})
 	}
 	return options
 }

@@ -80,10 +80,12 @@ operations["queue.publish"] = function(command)
         priority = command.priority, group = command.group, tenant = command.tenant,
         jobset = command.jobset,
         headers = command.headers, unique = command.unique, fence = command.fence,
+        replace = command.replace, delay_max = seconds(command.delay_max_ms),
     }
     if not command.detailed then return { message_id = check(queue:publish(data, options)) } end
     local published = check(queue:publish_detailed(data, options))
-    return { message_id = published.id, duplicate = published.duplicate }
+    return { message_id = published.id, duplicate = published.duplicate,
+             replaced = published.replaced }
 end
 
 operations["queue.take"] = function(command)
@@ -164,6 +166,74 @@ operations["queue.subscriptions"] = function(command)
     local topics = {}
     for i, item in ipairs((check(queue_of(command):subscriptions()))) do topics[i] = item.to end
     return { to = topics }
+end
+
+operations["queue.status_by_key"] = function(command)
+    local job = check(queue_of(command):status_by_key(command.unique))
+    return { message_id = job.id, state = job.state }
+end
+
+operations["queue.cancel_by_key"] = function(command)
+    return { existed = check(queue_of(command):cancel_by_key(command.unique)) }
+end
+
+-- plans, pauses and selections -----------------------------------------------------------
+
+local function selection_of(command)
+    local queue = queue_of(command)
+    return command.by and queue[command.by](queue, command.name) or queue
+end
+
+local function tenant_of(command) return queue_of(command):tenant(command.name) end
+
+operations["queue.set_rates"] = function(command)
+    check(queue_of(command):configure({
+        rate_max = command.rate_max, rate_period_ms = command.rate_period_ms,
+        tenant_rate_max = command.rate_max, tenant_rate_period_ms = command.rate_period_ms,
+    }))
+end
+
+operations["queue.pause"] = function(command)
+    check(selection_of(command):pause(seconds(command.for_ms)))
+end
+
+operations["queue.resume"] = function(command) check(selection_of(command):resume()) end
+
+operations["selection.peek"] = function(command)
+    local lines = check(selection_of(command):peek({ dead = command.dead, limit = command.count }))
+    for i, line in ipairs(lines) do lines[i] = line.message_id end
+    return { message_ids = lines }
+end
+
+operations["selection.redrive"] = function(command)
+    return { count = check(selection_of(command):redrive({ to = command.to })) }
+end
+
+operations["selection.remove"] = function(command)
+    local options = { state = command.state, dead = command.dead }
+    return { count = check(selection_of(command):remove(options)) }
+end
+
+operations["tenant.set_plan"] = function(command)
+    check(tenant_of(command):set_plan({
+        in_flight_max = command.in_flight_max, rate_max = command.rate_max,
+        rate_period = seconds(command.rate_period_ms),
+    }))
+end
+
+operations["tenant.remove_plan"] = function(command) check(tenant_of(command):remove_plan()) end
+
+operations["tenant.counts"] = function(command)
+    local counts = check(tenant_of(command):counts())
+    return { ready = counts.ready, in_flight = counts.in_flight }
+end
+
+operations["queue.controls"] = function(command)
+    return { items = check(queue_of(command):controls()) }
+end
+
+operations["queue.blocked_groups"] = function(command)
+    return { items = check(queue_of(command):blocked_groups()) }
 end
 
 -- schedules and rate limiters ------------------------------------------------------------

@@ -21,8 +21,11 @@ from typing import Any, NamedTuple
 
 import rukun
 import rukun.worker
+from tenant_commands import Fields as Fields
+from tenant_commands import TenantCommands
+from tenant_commands import done as done
+from tenant_commands import options as options
 
-Fields = dict[str, Any]
 _OUTPUT = threading.Lock()
 SCOPE = contextvars.ContextVar("scope", default="")
 
@@ -51,14 +54,9 @@ def encode(value: Any) -> Fields:
     return {"bytes": value.hex()} if isinstance(value, bytes) else {"json": json.dumps(value)}
 
 
-def options(command: Fields, *names: str) -> Fields:
-    """The named fields as keyword arguments. `wait_ms` becomes `wait` in seconds, for example."""
-    return {name.removesuffix("_ms"): command[name] / 1000 if name.endswith("_ms")
-            else command[name] for name in names if name in command}
-
-
 def follow_up(item: Fields) -> rukun.Message:
-    return rukun.Message(item["topic"], decode(item["data"]), jobset=item.get("jobset"))
+    return rukun.Message(item["topic"], decode(item["data"]),
+                         **options(item, "jobset", "unique", "replace"))
 
 
 def status_fields(status: rukun.JobStatus) -> Fields:
@@ -164,10 +162,6 @@ def layer(command: Fields, number: int, behavior: str, job: Any) -> Any:
         raise error
 
 
-async def done(result: Any) -> Any:
-    return await result if inspect.isawaitable(result) else result
-
-
 def error_fields(error: BaseException) -> Fields:
     if isinstance(error, rukun.Error):
         return {"code": error.code, "outcome": error.outcome, "retryable": error.retryable,
@@ -184,7 +178,7 @@ def error_fields(error: BaseException) -> Fields:
     return {"code": code, "outcome": "not_done", "retryable": False, "message": repr(error)}
 
 
-class Commands:
+class Commands(TenantCommands):
     """A subclass adds the commands that iterate or take a callback."""
 
     open_client: Callable[..., Any]
@@ -305,17 +299,18 @@ class Commands:
         queue, data = self.queue(command), decode(command["data"])
         given = {"id": command.get("publish_id"), **options(
             command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence",
-            "jobset")}
+            "jobset", "replace", "delay_max_ms")}
         if not command.get("detailed"):
             return {"message_id": await done(queue.publish(data, **given))}
         published = await done(queue.publish_detailed(data, **given))
-        return {"message_id": published.id, "duplicate": published.duplicate}
+        return {"message_id": published.id, "duplicate": published.duplicate,
+                "replaced": published.replaced}
 
     async def queue_publish_many(self, command: Fields) -> Fields:
         items = list(map(decode, command["items"]))
         if "own" in command:
             items = [rukun.Message(own.get("topic", command["topic"]), item, id=own.get("id"),
-                                   priority=own.get("priority", 0))
+                                   **options(own, "priority", "unique", "replace"))
                      for item, own in zip(items, command["own"])]
         return {"message_ids": await done(
             self.queue(command).publish_many(iter(items), **options(command, "atomic")))}

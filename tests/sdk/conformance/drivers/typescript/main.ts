@@ -10,10 +10,11 @@ import { limiterHandlers } from "./limiter";
 import { lockHandlers } from "./locks";
 import { queueHandlers } from "./queues";
 import { scheduleHandlers } from "./schedules";
+import { tenantHandlers } from "./tenants";
 
 const handlers = new Map(Object.entries({
   ...clientHandlers, ...lockHandlers, ...queueHandlers, ...scheduleHandlers, ...limiterHandlers,
-  ...cacheHandlers, ...jobSetHandlers,
+  ...cacheHandlers, ...jobSetHandlers, ...tenantHandlers,
 }));
 const tasks = new Map<number, Task>();
 

@@ -18,7 +18,9 @@ function keep(job: Job): object {
 }
 
 function* followUps(items: FollowUps): Generator<FollowUp> {
-  for (const { topic, data, jobset } of items) yield { topic, data: decode(data), jobSet: jobset };
+  for (const { topic, data, jobset, unique, replace } of items) {
+    yield { topic, data: decode(data), jobSet: jobset, unique, replace };
+  }
 }
 
 function statusFields(status: api.QueueJobResponse): object {
@@ -36,11 +38,12 @@ export const queueHandlers: Handlers = {
     const [queue, data] = [task.client.queue(c.topic), decode(c.data)];
     const options = {
       priority, group, tenant, headers, unique, ...defined({ fence }),
+      replace: c.replace, delayMaxMs: c.delay_max_ms,
       id: c.publish_id, jobSet: c.jobset, delayMs: c.delay_ms, signal: task.signal,
     };
     if (!c.detailed) return { message_id: await queue.publish(data, options) };
-    const { id, duplicate } = await queue.publishDetailed(data, options);
-    return { message_id: id, duplicate };
+    const { id, duplicate, replaced = false } = await queue.publishDetailed(data, options);
+    return { message_id: id, duplicate, replaced };
   },
 
   async "queue.publish_many"({ topic, items, own, atomic }, { client, signal }) {

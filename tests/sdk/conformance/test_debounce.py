@@ -1,0 +1,65 @@
+"""Debounced publishes, and a job's status and cancellation by its unique key."""
+
+from typing import Any
+
+import pytest
+from harness.conformance.drivers import encode
+from harness.conformance.sdk import LONG_MS, Sdk
+
+KEY: dict[str, Any] = {"unique": "doc", "replace": True}
+
+
+def test_a_waiting_job_takes_the_last_data(sdk: Sdk) -> None:
+    client, topic = sdk.connect(), sdk.name("topic")
+
+    def publish(data: int, **options: Any) -> tuple[str, bool, bool]:
+        result = client.do("queue.publish", topic=topic, data=data, detailed=True, **options)
+        return result["message_id"], result["duplicate"], result["replaced"]
+
+    id, *outcome = publish(1, delay_ms=LONG_MS, **KEY)
+    assert outcome == [False, False]
+    assert publish(2, delay_ms=LONG_MS, publish_id="p", **KEY) == (id, False, True)
+    assert client.publish(topic, 3, **KEY) == id
+    assert publish(2, delay_ms=LONG_MS, publish_id="p", **KEY) == (id, True, False)
+    assert client.take(topic).data == 3
+
+
+@pytest.mark.parametrize("options", [
+    {"replace": True}, {"unique": "doc", "delay_max_ms": 1000}, {"delay_max_ms": 1000},
+    KEY | {"delay_ms": 2000, "delay_max_ms": 1000}, KEY | {"group": "g"}])
+def test_an_option_without_effect_is_rejected(sdk: Sdk, options: dict[str, Any]) -> None:
+    client, topic = sdk.connect(), sdk.name("topic")
+    assert client.fails("queue.publish", topic=topic, data=1, **options) == "invalid"
+
+
+def test_a_job_is_found_and_cancelled_by_its_key(sdk: Sdk) -> None:
+    client, topic = sdk.connect(), sdk.name("topic")
+    key = {"topic": topic, "unique": "doc"}
+    first = client.publish(topic, 1, **KEY)
+    assert client.do("queue.status_by_key", **key) == {"message_id": first, "state": "ready"}
+    client.take(topic)
+    second = client.publish(topic, 2, delay_ms=LONG_MS, delay_max_ms=LONG_MS, **KEY)
+    assert client.do("queue.status_by_key", **key) == {"message_id": second, "state": "delayed"}
+    for op in ("queue.status_by_key", "queue.cancel_by_key"):
+        assert client.fails(op, topic=topic) == "invalid"
+        assert client.fails(op, topic=topic, unique="") == "invalid"
+    assert [client.do("queue.cancel_by_key", **key)["existed"] for _ in range(2)] == [True, False]
+    assert client.fails("queue.status_by_key", **key) == "not_found"
+    sdk.wait_for_stats(topic, delayed=0, in_flight=0)
+
+
+def test_follow_ups_are_debounced(sdk: Sdk) -> None:
+    client, topic, index = sdk.connect(), sdk.name("topic"), sdk.name("index")
+    id = client.publish(index, "old", delay_ms=LONG_MS, **KEY)
+    client.publish(topic, 1)
+    client.take(topic).do("job.ack", publish=[{"topic": index, "data": encode("new"), **KEY}])
+    job = client.take(index)
+    assert (job.message_id, job.data) == (id, "new")
+
+
+@pytest.mark.needs("publish_many")
+def test_the_messages_of_a_batch_are_debounced(sdk: Sdk) -> None:
+    client, topic = sdk.connect(), sdk.name("topic")
+    first, second = client.do("queue.publish_many", topic=topic, items=[encode(1), encode(2)],
+                              own=[KEY, KEY])["message_ids"]
+    assert first == second and client.take(topic).data == 2
