@@ -14,7 +14,7 @@ add_executable(rukun
     jobs/failures.c jobs/jobset.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c
     jobs/schedule.c
-    jobs/topic.c
+    jobs/tenant.c jobs/topic.c
     node/connection.c node/probe.c node/stop.c node/survey.c
     pki/certs_files.c pki/certs_make.c
     process/guard.c process/spawn.c process/tree.c

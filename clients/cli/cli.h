@@ -83,6 +83,10 @@ struct cli {
     bool forwards_signal;
     bool is_following;
     bool reports_duplicate;
+    const char *unique;
+    bool replaces;
+    uint64_t delay_max_ms;
+    bool is_removal;  /* of a plan */
     const char *cron; /* of a schedule */
     const char *timezone;
     const char *missed;
@@ -122,6 +126,26 @@ int cli_queue_subscribe(struct cli *cli);
 int cli_queue_ack_publish(struct cli *cli);
 int cli_queue_peek(struct cli *cli);
 void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli);
+rukun_message_state cli_message_state(const struct cli *cli);
+
+#define CLI_SELECTORS            (CLI_BIT(TENANT) | CLI_BIT(GROUP))
+#define CLI_WANTS_SELECTION(cli) (((cli)->given & CLI_SELECTORS) != 0)
+#define CLI_PLAN_LIMITS                                                                    \
+    (CLI_BIT(IN_FLIGHT_MAX) | CLI_BIT(RATE_MAX) | CLI_BIT(RATE_PERIOD_MS))
+/* The topic in the first argument, and --tenant or --group. The name is NULL without them.
+ * Returns an exit code. */
+int cli_selection(rukun_selection *out, const struct cli *cli);
+/* Prints one page of a listing, which --tenant or --group can narrow. */
+int cli_queue_call_selected(struct cli *cli, const char *operation);
+int cli_queue_pause(struct cli *cli);
+int cli_queue_resume(struct cli *cli);
+int cli_queue_plan(struct cli *cli);
+int cli_queue_groups(struct cli *cli);
+int cli_queue_remove(struct cli *cli);
+int cli_queue_redrive_selection(struct cli *cli);
+/* Asks a person at a terminal, unless --yes is given. Without a terminal, it is true. */
+bool cli_confirm(const struct cli *cli, const char *question);
+
 /* The options that select messages; see jobs/matches.h. */
 #define CLI_MATCHES            (CLI_BIT(DEAD) | CLI_BIT(SEARCH) | CLI_BIT(REASON))
 #define CLI_WANTS_MATCHES(cli) (CLI_HAS(cli, SEARCH) || CLI_HAS(cli, REASON))
@@ -190,6 +214,8 @@ bool cli_is_blank(struct rk_slice text);
  * long as what is returned, which json_decref ends. */
 struct json_t *cli_unquote(const void **data, size_t *size);
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli);
+/* Validates --unique, --replace and --delay-max. */
+int cli_check_unique(const struct cli *cli);
 /* Consumes from the topics in the arguments. It adds them, --order and --consumer to opts.
  */
 rukun_status cli_consume(rukun_deliveries **out, const struct cli *cli,

@@ -131,7 +131,16 @@ static const struct manual_entry details[] = {
     {"queue peek", "The table shortens long messages and omits headers. `-o json` has "
                    "both. A msgpack message without a JSON form is shown in base64. "
                    "The first line of each message's last failure follows the table."},
-    {"queue pause", "Publishing still works."},
+    {"queue pause", "Publishing still works, and running jobs finish. A pause never "
+                    "shortens an earlier one."},
+    {"queue resume", "Ends only the pause that it names. Without `--tenant` or `--group`, "
+                     "that is the pause of the whole topic."},
+    {"queue plan", "Replaces the tenant's whole plan. An omitted limit is the topic's "
+                   "default for tenants."},
+    {"queue groups", "A group is blocked while its first message is in flight, paused or "
+                     "delayed. MESSAGES is counted up to 1,000."},
+    {"queue remove", "Needs `--tenant` or `--group`. It also cancels running jobs, and "
+                     "spares messages that arrive meanwhile."},
     {"cache get", "Exits with 1 if the key does not exist."},
     {"cache put-many",
      "Without ENTRIES or `--file`, it reads standard input. It is not atomic."},
@@ -194,7 +203,12 @@ static const struct manual_entry details[] = {
 /* Shell lines, each ending with a newline. They work in the order of the commands. */
 static const struct manual_entry examples[] = {
     {"queue publish",
-     "rukun queue publish mail '{\"to\":\"ada\"}' --tenant acme --header region=eu\n"},
+     "rukun queue publish mail '{\"to\":\"ada\"}' --tenant acme --header region=eu\n"
+     "rukun queue publish index 7 --unique doc-7 --replace --delay 5s --delay-max 1m\n"},
+    {"queue plan", "rukun queue plan mail acme --rate-max 600 --rate-period 1m\n"
+                   "rukun queue plan mail acme --remove\n"},
+    {"queue pause", "rukun queue pause mail --tenant globex --duration 10m\n"},
+    {"queue remove", "rukun queue remove mail --tenant globex --yes\n"},
     {"queue consume", "rukun queue consume urgent mail --visibility 1s\n"},
     {"queue ack", "id=$(rukun queue consume mail --wait 30s | cut -f1)\n"
                   "rukun queue ack \"$id\" --publish 'sent={\"to\":\"ada\"}'\n"},
@@ -299,6 +313,31 @@ static const struct {
     {"queue publish", CLI_QUIET, "With --lines, do not print the message IDs."},
     {"queue consume", CLI_WAIT, "Maximum time to wait for a message. Default: 0."},
     {"queue consume", CLI_LIMIT, "Maximum number of messages. Default: 1."},
+    {"queue peek", CLI_TENANT, "Show only the messages of this tenant."},
+    {"queue peek", CLI_GROUP, "Show only the messages of this ordering group."},
+    {"queue failures", CLI_TENANT, "Count only the dead letters of this tenant."},
+    {"queue failures", CLI_GROUP, "Count only the dead letters of this ordering group."},
+    {"queue pause", CLI_TENANT, "Pause only this tenant."},
+    {"queue pause", CLI_GROUP, "Pause only this ordering group."},
+    {"queue resume", CLI_TENANT, "Resume only this tenant."},
+    {"queue resume", CLI_GROUP, "Resume only this ordering group."},
+    {"queue controls", CLI_TENANT, "Show only this tenant."},
+    {"queue controls", CLI_GROUP, "Show only this ordering group."},
+    {"queue remove", CLI_TENANT, "Delete only the messages of this tenant."},
+    {"queue remove", CLI_GROUP, "Delete only the messages of this ordering group."},
+    {"queue redrive", CLI_TENANT, "Requeue only the dead letters of this tenant."},
+    {"queue redrive", CLI_GROUP, "Requeue only the dead letters of this ordering group."},
+    {"queue tenants", CLI_TENANT, "Show only this tenant."},
+    {"queue pause", CLI_FOR, "End the pause after this time. Default: at `queue resume`."},
+    {"queue plan", CLI_IN_FLIGHT_MAX, "Maximum number of the tenant's messages in flight."},
+    {"queue plan", CLI_RATE_MAX, "Maximum deliveries of the tenant per period."},
+    {"queue plan", CLI_RATE_PERIOD_MS, "Period of the rate, up to 1d. Default: 1s."},
+    {"queue remove", CLI_STATE, "Delete only the messages in this state."},
+    {"queue remove", CLI_YES, "Do not ask for confirmation on a terminal."},
+    {"queue job", CLI_UNIQUE,
+     "Show the job with this unique key. Give its topic instead of ID."},
+    {"queue cancel", CLI_UNIQUE,
+     "Cancel the job with this unique key. Give its topic instead of ID."},
     {"queue nack", CLI_DELAY, "Time before redelivery. Default: the topic's retry delay."},
     {"queue snooze", CLI_DELAY, "Time before redelivery. Required."},
     {"queue job", CLI_WAIT,

@@ -23,12 +23,28 @@ void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
     opts->priority = cli->priority;
     opts->tenant = cli->tenant;
     opts->headers = cli->headers.items;
+    opts->unique = cli->unique;
+    opts->replace = cli->replaces;
+    opts->delay_max_ms = cli->delay_max_ms;
+}
+
+int cli_check_unique(const struct cli *cli)
+{
+    if (cli->unique != NULL && cli->unique[0] == '\0')
+        return cli_misuse("--unique must not be empty");
+    if (cli->replaces && cli->unique == NULL) return cli_misuse("--replace needs --unique");
+    if (CLI_HAS(cli, DELAY_MAX) && (!cli->replaces || cli->delay_max_ms == 0))
+        return cli_misuse("--delay-max needs --replace, and must be greater than 0");
+    return EXIT_DONE;
 }
 
 static int queue_publish(struct cli *cli)
 {
     if (cli->is_lines && cli->reports_duplicate)
         return cli_misuse("--report-duplicate cannot be combined with --lines");
+    if (cli->is_lines && cli->unique != NULL)
+        return cli_misuse("--unique cannot be combined with --lines");
+    if (cli_check_unique(cli) != EXIT_DONE) return EXIT_USAGE;
     if (cli->is_lines) return cli_publish_lines(cli);
     struct rk_buf data;
     rukun_encoding encoding = RUKUN_JSON;
@@ -45,15 +61,19 @@ static int queue_publish(struct cli *cli)
     char id[RUKUN_ID_SIZE];
     rukun_error err;
     rukun_error_init(&err);
+    static const char *const outcomes[] = {
+        "new", [RUKUN_DUPLICATE] = "duplicate", [RUKUN_REPLACED] = "replaced"};
     int duplicate = 0;
     if (rukun_queue_publish_detailed(client, cli->arguments[0], &message, &opts, id,
                                      cli->reports_duplicate ? &duplicate : NULL,
                                      &err) != RUKUN_OK)
         code = cli_fail(&err);
     else if (cli->reports_duplicate && cli->is_json)
-        printf("{\"id\":\"%s\",\"duplicate\":%s}\n", id, duplicate ? "true" : "false");
+        printf("{\"id\":\"%s\",\"duplicate\":%s%s}\n", id,
+               duplicate == RUKUN_DUPLICATE ? "true" : "false",
+               duplicate == RUKUN_REPLACED ? ",\"replaced\":true" : "");
     else if (cli->reports_duplicate)
-        printf("%s %s\n", id, duplicate ? "duplicate" : "new");
+        printf("%s %s\n", id, outcomes[duplicate]);
     else
         printf(cli->is_json ? "{\"id\":\"%s\"}\n" : "%s\n", id);
     rk_buf_fini(&data);
@@ -197,6 +217,7 @@ static int queue_settle(struct cli *cli, bool is_ack)
 
 static int queue_ack(struct cli *cli)
 {
+    if (CLI_HAS(cli, PUBLISH) && cli_check_unique(cli) != EXIT_DONE) return EXIT_USAGE;
     if (CLI_HAS(cli, PUBLISH)) return cli_queue_ack_publish(cli);
     int code = cli_check_options(cli, 0, "queue ack without --publish");
     return code == EXIT_DONE ? queue_settle(cli, true) : code;
@@ -228,6 +249,8 @@ static int redrive_ids(struct cli *cli)
 {
     if (CLI_WANTS_MATCHES(cli) || cli->limit != 0)
         return cli_misuse("IDs cannot be combined with --search, --reason or --limit");
+    if (CLI_WANTS_SELECTION(cli))
+        return cli_misuse("IDs cannot be combined with --tenant or --group");
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
     const char *ids[REDRIVE_IDS_MAX + 1] = {NULL};
@@ -269,8 +292,14 @@ static int queue_outbox(struct cli *cli)
 
 static int queue_tenants(struct cli *cli)
 {
-    return call_topic(cli, "queue.tenants",
-                      (struct cli_field){"limit", NULL, cli->limit, false});
+    return cli_queue_call_selected(cli, "queue.tenants");
+}
+
+static int queue_controls(struct cli *cli)
+{
+    if (CLI_WANTS_SELECTION(cli) && cli->after != NULL)
+        return cli_misuse("--after cannot be combined with --tenant or --group");
+    return cli_queue_call_selected(cli, "queue.controls");
 }
 
 static int queue_consumers(struct cli *cli)
@@ -288,29 +317,6 @@ static int queue_list(struct cli *cli)
 {
     return call_page(cli, "queue.list",
                      (struct cli_field){"prefix", cli->prefix, 0, false});
-}
-
-/* A topic can be paused before its first publish, so a misspelled name is no error. */
-static int queue_pause(struct cli *cli)
-{
-    int code = EXIT_DONE;
-    if (cli_client(cli, &code) == NULL) return code;
-    rukun_error err;
-    rukun_error_init(&err);
-    json_decref(cli_ask_topic(cli, "queue.info", cli->arguments[0], &err));
-    if (err.code == RUKUN_ECONNECT || err.code == RUKUN_EUNAVAILABLE) return cli_fail(&err);
-    code = call_topic(cli, "queue.pause", (struct cli_field){NULL, NULL, 0, false});
-    if (code == EXIT_DONE && err.code == RUKUN_ENOENT)
-        fprintf(rk_stderr(),
-                "rukun: warning: topic %s did not exist; check its name with "
-                "rukun queue list\n",
-                cli->arguments[0]);
-    return code;
-}
-
-static int queue_resume(struct cli *cli)
-{
-    return call_topic(cli, "queue.resume", (struct cli_field){NULL, NULL, 0, false});
 }
 
 static int queue_purge(struct cli *cli)
@@ -394,7 +400,9 @@ static int queue_redrive(struct cli *cli)
 {
     enum { PAGE = 1000 };
     if (cli->argument_count > 1) return redrive_ids(cli);
-    if (CLI_WANTS_MATCHES(cli)) return cli_queue_redrive_matches(cli);
+    if (CLI_WANTS_MATCHES(cli) || (CLI_WANTS_SELECTION(cli) && cli->limit != 0))
+        return cli_queue_redrive_matches(cli);
+    if (CLI_WANTS_SELECTION(cli)) return cli_queue_redrive_selection(cli);
     rukun_error err;
     rukun_error_init(&err);
     int code = EXIT_DONE;
@@ -437,11 +445,14 @@ static int queue_discard_lost(struct cli *cli)
     return EXIT_DONE;
 }
 
+#define DEBOUNCE (CLI_BIT(UNIQUE) | CLI_BIT(REPLACE) | CLI_BIT(DELAY_MAX))
+
 const struct cli_command cli_queue_commands[] = {
     {"queue", "publish", "TOPIC [VALUE]", "publish a message to a topic",
      CLI_BIT(FILE) | CLI_BIT(LINES) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(PRIORITY) |
          CLI_BIT(DELAY) | CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
-         CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET) | CLI_BIT(REPORT_DUPLICATE),
+         CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET) | CLI_BIT(REPORT_DUPLICATE) |
+         DEBOUNCE,
      1, 2, false, queue_publish},
     {"queue", "consume", "TOPIC ...", "receive messages without acknowledging them",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
@@ -449,34 +460,40 @@ const struct cli_command cli_queue_commands[] = {
      1, CLI_TOPICS_MAX, false, queue_consume},
     {"queue", "ack", "ID ...", "acknowledge deliveries",
      CLI_BIT(PUBLISH) | CLI_BIT(TEXT) | CLI_BIT(PRIORITY) | CLI_BIT(DELAY) |
-         CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(TENANT) | CLI_BIT(HEADER),
+         CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(TENANT) | CLI_BIT(HEADER) | DEBOUNCE,
      1, 1000, false, queue_ack},
     {"queue", "nack", "ID ...", "requeue deliveries for another attempt", CLI_BIT(DELAY), 1,
      1000, false, queue_nack},
     {"queue", "snooze", "ID ...", "postpone deliveries without using an attempt",
      CLI_BIT(DELAY), 1, 1000, false, cli_queue_snooze},
-    {"queue", "cancel", "ID ...", "cancel jobs, even running ones", 0, 1, 1000, false,
-     cli_queue_cancel},
+    {"queue", "cancel", "ID ...", "cancel jobs, even running ones", CLI_BIT(UNIQUE), 1,
+     1000, false, cli_queue_cancel},
     {"queue", "job", "ID", "show the state and history of a message",
-     CLI_BIT(WAIT) | CLI_BIT(FOLLOW), 1, 1, false, cli_queue_job},
+     CLI_BIT(WAIT) | CLI_BIT(FOLLOW) | CLI_BIT(UNIQUE), 1, 1, false, cli_queue_job},
     {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER) | CLI_BIT(TIMEOUT) |
          CLI_BIT(SNOOZE) | CLI_BIT(FORWARD_SIGNAL),
      1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",
-     CLI_MATCHES | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,
-     cli_queue_peek},
+     CLI_MATCHES | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE) | CLI_SELECTORS, 1, 1,
+     false, cli_queue_peek},
     {"queue", "failures", "TOPIC", "count the dead letters of a topic by reason",
-     CLI_MATCHES | CLI_BIT(LIMIT), 1, 1, false, cli_queue_failures},
+     CLI_MATCHES | CLI_BIT(LIMIT) | CLI_SELECTORS, 1, 1, false, cli_queue_failures},
     {"queue", "info", "TOPIC", "show the message counts and settings of a topic", 0, 1, 1,
      false, queue_info},
     {"queue", "stats", "[TOPIC]", "show statistics of one topic or of all topics", 0, 0, 1,
      false, queue_stats},
     {"queue", "list", "", "list topics", CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER),
      0, 0, false, queue_list},
-    {"queue", "tenants", "TOPIC", "show the largest tenants of a topic", CLI_BIT(LIMIT), 1,
-     1, false, queue_tenants},
+    {"queue", "tenants", "TOPIC", "show the largest tenants of a topic",
+     CLI_BIT(LIMIT) | CLI_BIT(TENANT), 1, 1, false, queue_tenants},
+    {"queue", "plan", "TOPIC TENANT", "set or remove the limits of one tenant",
+     CLI_PLAN_LIMITS | CLI_BIT(REMOVE), 2, 2, false, cli_queue_plan},
+    {"queue", "controls", "TOPIC", "list the plans and pauses of tenants and groups",
+     CLI_SELECTORS | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, queue_controls},
+    {"queue", "groups", "TOPIC", "list the blocked ordering groups of a topic",
+     CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, cli_queue_groups},
     {"queue", "consumers", "TOPIC", "show the recent consumers of a topic", 0, 1, 1, false,
      queue_consumers},
     {"queue", "configure", "TOPIC", "change the settings of a topic", CLI_TOPIC_SETTINGS, 1,
@@ -490,10 +507,13 @@ const struct cli_command cli_queue_commands[] = {
      CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 1, false, queue_subscriptions},
     {"queue", "outbox", "TOPIC", "show messages that wait to be moved to other topics",
      CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, queue_outbox},
-    {"queue", "pause", "TOPIC", "pause the delivery of messages", 0, 1, 1, false,
-     queue_pause},
-    {"queue", "resume", "TOPIC", "resume the delivery of messages", 0, 1, 1, false,
-     queue_resume},
+    {"queue", "pause", "TOPIC", "pause the delivery of messages",
+     CLI_SELECTORS | CLI_BIT(FOR), 1, 1, false, cli_queue_pause},
+    {"queue", "resume", "TOPIC", "resume the delivery of messages", CLI_SELECTORS, 1, 1,
+     false, cli_queue_resume},
+    {"queue", "remove", "TOPIC", "delete the messages of one tenant or group",
+     CLI_SELECTORS | CLI_BIT(STATE) | CLI_BIT(DEAD) | CLI_BIT(YES), 1, 1, false,
+     cli_queue_remove},
     {"queue", "purge", "TOPIC", "delete all or the matching messages of a topic",
      CLI_MATCHES | CLI_BIT(YES), 1, 1, false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,
@@ -501,7 +521,8 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "discard-lost", "TOPIC", "delete the messages that no node can read", 0, 1, 1,
      false, queue_discard_lost},
     {"queue", "redrive", "TOPIC [ID ...]", "requeue the dead letters of a topic",
-     CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES), 1,
-     1 + REDRIVE_IDS_MAX, false, queue_redrive},
+     CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES) |
+         CLI_SELECTORS,
+     1, 1 + REDRIVE_IDS_MAX, false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

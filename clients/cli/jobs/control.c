@@ -38,14 +38,19 @@ int cli_queue_snooze(struct cli *cli)
 
 int cli_queue_cancel(struct cli *cli)
 {
-    int code = EXIT_DONE;
-    if (cli_client(cli, &code) == NULL) return code;
+    if (cli->unique != NULL && cli->argument_count > 1)
+        return cli_misuse("--unique needs exactly one argument, the topic");
+    int code = cli_check_unique(cli);
+    if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
     rukun_error err;
     rukun_error_init(&err);
     for (int i = 0; i < cli->argument_count; i++) {
-        const char *id = cli->arguments[i];
+        const char *id = cli->unique != NULL ? cli->unique : cli->arguments[i];
         int deleted = 0;
-        rukun_status status = rukun_queue_cancel(cli->client, id, &deleted, &err);
+        rukun_status status =
+            cli->unique != NULL ? rukun_queue_cancel_by_key(cli->client, cli->arguments[0],
+                                                            id, &deleted, &err)
+                                : rukun_queue_cancel(cli->client, id, &deleted, &err);
         if (status != RUKUN_OK) {
             code = cli_fail(&err);
         } else if (!deleted) {
@@ -118,7 +123,7 @@ static int follow_job(struct cli *cli)
     return EXIT_ERROR;
 }
 
-int cli_queue_job(struct cli *cli)
+static int show_job(struct cli *cli)
 {
     if (cli->is_following) return follow_job(cli);
     if (!CLI_HAS(cli, WAIT)) return print_job(cli);
@@ -136,4 +141,34 @@ int cli_queue_job(struct cli *cli)
     rukun_list_free(list);
     code = print_job(cli);
     return code != EXIT_DONE ? code : outcome;
+}
+
+/* A wait stays with the job that holds the key now. */
+static int show_holder(struct cli *cli)
+{
+    int code = cli_check_unique(cli);
+    if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
+    struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
+                                 {"unique_key", cli->unique, 0, false}};
+    if (!cli->is_following && !CLI_HAS(cli, WAIT))
+        return cli_call_with(cli, "queue.job", fields, 2);
+    rukun_list *list = NULL;
+    rukun_error err;
+    rukun_error_init(&err);
+    if (rukun_queue_status_by_key(&list, cli->client, cli->arguments[0], cli->unique,
+                                  &err) != RUKUN_OK)
+        return cli_fail(&err);
+    char id[RUKUN_ID_SIZE], *topic = cli->arguments[0];
+    const char *found = rukun_list_job(list)->message_id;
+    (void)snprintf(id, sizeof(id), "%s", found != NULL ? found : "");
+    rukun_list_free(list);
+    cli->arguments[0] = id;
+    code = show_job(cli);
+    cli->arguments[0] = topic;
+    return code;
+}
+
+int cli_queue_job(struct cli *cli)
+{
+    return cli->unique != NULL ? show_holder(cli) : show_job(cli);
 }

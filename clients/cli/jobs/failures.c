@@ -128,18 +128,23 @@ static bool add_id(void *context, const rukun_peeked *line)
     return !found->is_failed && json_array_size(found->items) != found->limit;
 }
 
-/* Only a person at a terminal is asked. */
-static bool is_confirmed(const struct cli *cli, const char *verb, size_t count)
+bool cli_confirm(const struct cli *cli, const char *question)
 {
     char answer[16] = "";
-    if (count == 0 || cli->is_yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
-        return true;
-    fprintf(rk_stderr(), "%s %zu matching message%s of topic \"%s\"? [y/N] ", verb, count,
-            count == 1 ? "" : "s", cli->arguments[0]);
+    if (cli->is_yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
+    fprintf(rk_stderr(), "%s [y/N] ", question);
     if (fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] | ' ') == 'y')
         return true;
     fprintf(rk_stderr(), "rukun: canceled; nothing was changed\n");
     return false;
+}
+
+static bool is_confirmed(const struct cli *cli, const char *verb, size_t count)
+{
+    char question[1024]; /* a topic has up to 512 bytes */
+    (void)snprintf(question, sizeof(question), "%s %zu matching message%s of topic \"%s\"?",
+                   verb, count, count == 1 ? "" : "s", cli->arguments[0]);
+    return count == 0 || cli_confirm(cli, question);
 }
 
 /* Adds the number of changed messages to `count`. False: err says why. */

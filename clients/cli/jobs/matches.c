@@ -15,6 +15,7 @@ struct walk {
     void *context;
     json_t *seen; /* the IDs of the visited messages, as keys */
     bool is_ended;
+    rukun_selection selection;
 };
 
 static const char *header_of(const rukun_peeked *line, const char *name)
@@ -48,7 +49,7 @@ char *matches_reason(const rukun_peeked *line)
     return name;
 }
 
-static bool has_reason(const rukun_peeked *line, const char *wanted)
+bool matches_has_reason(const rukun_peeked *line, const char *wanted)
 {
     const char *reason = header_of(line, "rukun-reason");
     size_t size = strcspn(reason, "\r\n");
@@ -64,7 +65,7 @@ static void visit_page(struct walk *walk, const rukun_list *page, bool needs_sou
     for (size_t i = 0; i < rukun_list_count(page) && !walk->is_ended; i++) {
         const rukun_peeked *line = rukun_list_peeked(page, i);
         if ((needs_source && header_of(line, "rukun-source")[0] == '\0') ||
-            (walk->cli->reason != NULL && !has_reason(line, walk->cli->reason)) ||
+            (walk->cli->reason != NULL && !matches_has_reason(line, walk->cli->reason)) ||
             json_object_get(walk->seen, line->message_id) != NULL)
             continue;
         (void)json_object_set_new(walk->seen, line->message_id, json_true());
@@ -84,8 +85,10 @@ static rukun_status walk_queue(struct walk *walk, rukun_peek_opts opts, bool nee
     for (int restarts = 0; !walk->is_ended;) {
         rukun_list *page = NULL;
         opts.after = previous != NULL ? rukun_list_after(previous) : start;
-        status =
-            rukun_queue_peek(&page, walk->cli->client, walk->cli->arguments[0], &opts, err);
+        rukun_client *client = walk->cli->client;
+        status = walk->selection.name != NULL
+                     ? rukun_selection_peek(&page, client, &walk->selection, &opts, err)
+                     : rukun_queue_peek(&page, client, walk->selection.topic, &opts, err);
         bool restarts_now =
             status == RUKUN_EGONE && previous != NULL && restarts++ < RESTARTS_MAX;
         rukun_list_free(previous);
@@ -117,17 +120,23 @@ static rukun_status walk_scope(struct walk *walk, enum matches_scope scope,
     return walk_queue(walk, opts, true, err);
 }
 
-int matches_walk(struct cli *cli, enum matches_scope scope, matches_visit visit,
-                 void *context)
+int matches_check(rukun_selection *selection, const struct cli *cli)
 {
     /* An unset shell variable must not select every message. */
     if (cli->search != NULL && cli->search[0] == '\0')
         return cli_misuse("--search must not be empty");
     if (cli->reason != NULL && cli->reason[0] == '\0')
         return cli_misuse("--reason must not be empty");
-    int code = EXIT_DONE;
-    if (cli_client(cli, &code) == NULL) return code;
-    struct walk walk = {cli, visit, context, json_object(), false};
+    return cli_selection(selection, cli);
+}
+
+int matches_walk(struct cli *cli, enum matches_scope scope, matches_visit visit,
+                 void *context)
+{
+    rukun_selection selection = {0};
+    int code = matches_check(&selection, cli);
+    if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
+    struct walk walk = {cli, visit, context, json_object(), false, selection};
     rukun_error err;
     rukun_error_init(&err);
     progress_begin("searching");

@@ -13,6 +13,11 @@ enum matches_scope {
 /* The line is borrowed. False ends the walk. */
 typedef bool (*matches_visit)(void *context, const rukun_peeked *line);
 
+/* Validates the options that select messages; see cli_selection. */
+int matches_check(rukun_selection *selection, const struct cli *cli);
+/* Whether the message matches --reason. */
+bool matches_has_reason(const rukun_peeked *line, const char *wanted);
+
 /* Visits each match once, in order, and shows the progress. Returns an exit code, after it
  * has printed any error. */
 int matches_walk(struct cli *cli, enum matches_scope scope, matches_visit visit,

@@ -111,16 +111,22 @@ static int page_print(struct page *page, const struct cli *cli, const char *afte
     return EXIT_DONE;
 }
 
-void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli)
+rukun_message_state cli_message_state(const struct cli *cli)
 {
     static const char *const states[] = {"", "ready", "delayed", "in_flight"};
+    for (int i = 0; cli->state != NULL && i <= RUKUN_STATE_IN_FLIGHT; i++)
+        if (strcmp(cli->state, states[i]) == 0) return (rukun_message_state)i;
+    return RUKUN_STATE_ANY;
+}
+
+void cli_peek_opts(rukun_peek_opts *opts, const struct cli *cli)
+{
     rukun_peek_opts_init(opts);
     opts->limit = (uint32_t)cli->limit;
     opts->after = cli->after;
     opts->dead = cli->is_dead;
     opts->search = cli->search;
-    for (int i = 0; cli->state != NULL && i <= RUKUN_STATE_IN_FLIGHT; i++)
-        if (strcmp(cli->state, states[i]) == 0) opts->state = (rukun_message_state)i;
+    opts->state = cli_message_state(cli);
 }
 
 static int peek_matches(struct cli *cli)
@@ -135,8 +141,43 @@ static int peek_matches(struct cli *cli)
     return code;
 }
 
+/* The cursor of a selection is a position and not an ID, so no page is read in part. */
+static int peek_selection(struct cli *cli)
+{
+    rukun_selection selection;
+    int code = matches_check(&selection, cli);
+    if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
+    struct page page;
+    page_init(&page, cli);
+    rukun_peek_opts opts;
+    cli_peek_opts(&opts, cli);
+    rukun_list *list = NULL; /* owns the cursor */
+    rukun_error err;
+    rukun_error_init(&err);
+    do {
+        rukun_list *previous = list;
+        uint64_t left = page.limit - page.count;
+        opts.limit = left < UINT32_MAX ? (uint32_t)left : UINT32_MAX;
+        if (rukun_selection_peek(&list, cli->client, &selection, &opts, &err) != RUKUN_OK)
+            code = cli_fail(&err);
+        rukun_list_free(previous);
+        for (size_t i = 0; i < rukun_list_count(list); i++) {
+            const rukun_peeked *line = rukun_list_peeked(list, i);
+            if (cli->reason == NULL || matches_has_reason(line, cli->reason))
+                (void)page_add(&page, line);
+        }
+        opts.after = rukun_list_after(list);
+    } while (opts.after != NULL && page.count < page.limit);
+    if (code == EXIT_DONE && cli->is_dead) cli_tell_dead_topic(cli);
+    if (code == EXIT_DONE) code = page_print(&page, cli, opts.after);
+    rukun_list_free(list);
+    rk_buf_fini(&page.text);
+    return code;
+}
+
 int cli_queue_peek(struct cli *cli)
 {
+    if (CLI_WANTS_SELECTION(cli)) return peek_selection(cli);
     if (CLI_WANTS_MATCHES(cli)) return peek_matches(cli);
     struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
                                  {"limit", NULL, cli->limit, false},

@@ -158,7 +158,7 @@ def complete(*words, **options):
 def test_bash_completes(tmp_path):
     assert complete("l") == ["lock", "limit"]
     assert complete("queue", "peek", "t", "--state", "") == ["ready", "delayed", "in_flight"]
-    assert complete("queue", "p") == ["publish", "peek", "pause", "purge"]
+    assert complete("queue", "p") == ["publish", "peek", "plan", "pause", "purge"]
     assert complete("completion", "") == ["bash", "zsh", "fish"]
     assert complete("queue", "publish", "t", "--f") == ["--file"]
     assert complete("-o", "json", "--quiet", "cache", "pu") == ["put", "put-many"]

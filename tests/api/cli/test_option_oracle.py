@@ -78,6 +78,7 @@ NEEDS = {
     "queue consume": ["y"], "queue run": ["y"], "queue ack": ["--publish", "b=2"],
     "queue snooze": ["--delay", "1s"], "queue configure": ["--dead-topic", "y"],
     "schedule set": ["--cron", "0 4 * * *"], "quota set": ["--objects-max", "1"],
+    "queue plan": ["--rate-max", "1"], "queue remove": ["--tenant", "y"],
     "top": ["--once"], "cache invalidate": ["--tag", "y"],
 }
 #: Options whose effect the recorder cannot show, by reason.
@@ -86,7 +87,8 @@ UNOBSERVED = {
         "lock run --grace", "lock once --grace", "queue run --forward-signal", "queue run --grace",
         "queue run --limit", "queue run --snooze", "queue run --text", "queue run --timeout"],
     "it acts on a terminal": [
-        "lock once --quiet", "queue purge --yes", "queue redrive --yes", "top --once"],
+        "lock once --quiet", "queue purge --yes", "queue redrive --yes", "queue remove --yes",
+        "top --once"],
     "it sets how long the command repeats a request": [
         "lock once --wait", "limit take --wait", "top --every", "bench --duration",
         "queue job --follow",
