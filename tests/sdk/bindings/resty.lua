@@ -172,7 +172,7 @@ end
 
 function pages.options()
     package.loaded["rukun.resty"], package.loaded["rukun.jobs"] = nil, nil -- they keep options.check
-    package.loaded["rukun.resty_election"] = nil
+    package.loaded["rukun.resty_election"], package.loaded["rukun.selection"] = nil, nil
     require("lua_options")("rukun.resty", ngx.var.arg_nodes)
 end
 

@@ -29,7 +29,7 @@ EXCEPTIONS = {
     """,
     "a listing without a prefix changes nothing": "*s(prefix)=*",
     "it acts in the client, in a situation that this call does not reach": """
-        Cache.get(default)=* Limiter.acquire(wait)=zero
+        Cache.get(default)=* Limiter.acquire(wait)=zero Queue.updates(timeout)=zero
         *(vacancies)=wrong-type *.submit(verify)=* *.submit(key_by_data)=*
     """,
 }
@@ -186,7 +186,8 @@ class Caller:
                    if inspect.isclass(kind := getattr(self._module, name))}
         assert {name for name, kind in classes.items() if name not in HANDLES and any(
             one.default is not one.empty for _, method in public_methods(kind)
-            for one in parameters_of(method).values())} <= {"NearCache", "TypedSerializer"}
+            for one in parameters_of(method).values())} <= {
+                "NearCache", "TypedSerializer", "Ticket", "AsyncTicket"}
         for name in HANDLES:
             yield from ((f"{name}.{short}", method)
                         for short, method in public_methods(classes[name]))

@@ -49,6 +49,7 @@ C_EXCEPTIONS = {
     "one topic has no order, and an owner replaces the holder": "*(order)=* lock_opts(holder)=*",
     UNREACHED: """
         l*_opts(wait_ms)=* near_opts(stale_ms)=set submit_opts(key_by_data)=* submit_opts(verify)=*
+        run_opts(timeout_ms)=*
         options(deadline_ms)=set options(forward)=* options(lazy)=* options(must_connect)=*
         options(stale_reads)=* options(unconverted_cache_values)=* options(values)=set
     """,
@@ -80,7 +81,10 @@ LIBRUKUN_LUA_EXCEPTIONS = {
         lock(lock_delay)=zero lock(min_hold)=zero
     """,
     OVERRIDES: "connect(ca)=empty connect(cert)=empty connect(key)=empty connect(token)=empty",
-    "a true value asks for the default": "connect(forward)=* consume(keepalive)=* submit(verify)=*",
+    "a true value asks for the default": """
+        connect(forward)=* consume(keepalive)=* submit(verify)=* publish_many(atomic)=*
+    """,
+    "an empty list has no middleware": "run(around)=empty-table",
     UNREACHED: "connect(lazy)=* connect(stale_reads)=* submit(key_by_data)=*",
 }
 RESTY_EXCEPTIONS = {

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 from harness.conformance.sdk import LONG_MS, Sdk
+from harness.rukun_cluster import ENGINE
 
 each_selector = pytest.mark.parametrize("by", ["tenant", "group"])
 
@@ -105,7 +106,7 @@ def test_a_selection_is_browsed_redriven_and_removed(sdk: Sdk, by: str) -> None:
     assert client.do("selection.redrive", **a, to=other)["count"] == 2
     assert client.do("selection.remove", **b, dead=True)["count"] == 1
     sdk.wait_for_stats(topic, ready=1, delayed=0, dead=0)
-    sdk.wait_for_stats(other, ready=2)
+    assert client.take(other).data == "a"
 
 
 def test_empty_pages_do_not_end_a_selection(sdk: Sdk) -> None:
@@ -114,7 +115,8 @@ def test_empty_pages_do_not_end_a_selection(sdk: Sdk) -> None:
     fill(sdk, topic, 11_000)
     ids = fill(sdk, topic, 1001, group="g")
     client.do("queue.pause", **selected)
-    assert sdk.admin("queue.groups", topic=topic)["groups"] == []
+    if ENGINE == "embedded":  # Redis finds a group without passing the other messages.
+        assert sdk.admin("queue.peek", topic=topic, group="g")["messages"] == []
     assert listed(client, "queue.blocked_groups", topic) == [
         {"group": "g", "id": ids[0], "state": "paused", "messages": 1000}]
     assert client.do("selection.peek", **selected, count=2)["message_ids"] == ids[:2]

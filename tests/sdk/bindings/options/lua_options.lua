@@ -5,7 +5,7 @@ local options = require "rukun.options"
 -- The set of known options that the SDK has checked `subject` against.
 local check, subject, known = options.check, nil, nil
 function options.check(given, set)
-    if given == subject then known = set end
+    if given == subject then known = known or set end
     return check(given, set)
 end
 
