@@ -42,8 +42,8 @@ def test_listings_and_removals_pass_empty_pages(shell):
     queue(shell, "pause", topic, "--tenant", "acme")
     assert queue(shell, "groups", topic).splitlines()[1].split() == [
         "g", "acme", "3", ids[0], "paused"]
-    first = parsed(shell, "peek", topic, "--group", "g", "--limit", "2")
-    rest = parsed(shell, "peek", topic, "--group", "g", "--after", first["after"])
+    first = parsed(shell, "peek", topic, "--tenant", "acme", "--limit", "2")
+    rest = parsed(shell, "peek", topic, "--tenant", "acme", "--after", first["after"])
     assert [line["message_id"] for line in first["messages"] + rest["messages"]] == ids
     assert [line["ready"] for line in parsed(shell, "tenants", topic, "--tenant", "acme")["tenants"]
             ] == [3]
