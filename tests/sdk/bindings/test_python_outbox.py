@@ -139,6 +139,17 @@ def test_options_and_serializers(db, server, topic, data):
             queue.publish(1, fence=4, fence_name="f")
 
 
+@pytest.mark.parametrize("last", [b"raw", "text"], ids=["single requests", "batch"])
+def test_messages_are_debounced(db, client, topic, last):
+    with db.connection:
+        for data in ("first", last):
+            outbox.enqueue(db.connection, topic, data, unique="u", replace=True, delay_max=60)
+        with pytest.raises(rukun.Invalid):
+            outbox.enqueue(db.connection, topic, 1, unique="u", replace=True, group="g")
+    assert outbox.relay(db.url, client, once=True) == 2
+    assert [job.data for job in client.queue(topic).take(max=10)] == [last]
+
+
 @pytest.mark.parametrize("data", [b"raw", "text"], ids=["single requests", "batch"])
 def test_stored_options_without_an_effect_are_published(db, client, topic, data):
     with db.connection:

@@ -73,6 +73,7 @@ local function calls_of(client, connect, endpoints)
         publish_many = { function(o) return queue:publish_many({ "v", "w" }, o) end },
         consume = { function(o) return client:queue("closed"):consume(o)() end },
         run = { function(o) return client:queue("closed"):run(print, o) end },
+        handle = { function(o) return client:worker():handle("closed", print, o):run() end },
         open = { function(o) return queue:jobset("s"):open(o) end },
         submit = { function(o) return queue:jobset("s"):submit({ "v" }, o) end },
         cancel = { function(o) return queue:jobset("s"):cancel(o) end },
