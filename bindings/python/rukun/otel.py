@@ -18,8 +18,9 @@ __all__ = ["instrument", "uninstrument"]
 try:
     context, propagate, trace = (importlib.import_module(f"opentelemetry.{name}")
                                  for name in ("context", "propagate", "trace"))
-except ImportError as missing:
-    raise ImportError("rukun.otel needs opentelemetry-api; install rukun[otel]") from missing
+except ModuleNotFoundError as missing:
+    raise ModuleNotFoundError("rukun.otel needs opentelemetry-api; install rukun[otel]",
+                              name=missing.name) from missing
 
 #: The requests of a publish or a submit need no spans of their own.
 _is_sending = contextvars.ContextVar("rukun.otel.is_sending", default=False)

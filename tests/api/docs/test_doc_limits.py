@@ -217,6 +217,8 @@ def from_fields(document):
         "Visibility": field("queue.consume", "visibility_ms", *both),
         "`delay_ms`": field("queue.publish", "delay_ms"),
         "Retry backoff": shared("queue.configure", "retry_ms", "retry_max_ms"),
+        "`rate_period_ms`": field("queue.configure", "rate_period_ms", *both),
+        "`for_ms`": field("queue.pause", "for_ms"),
         "Deduplication": field("queue.configure", "dedup_ms"),
         "Message TTL": shared("queue.configure", "ttl_ms", "keep_ms"),
         "Message priority": field("queue.publish", "priority", *both),

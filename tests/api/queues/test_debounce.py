@@ -32,7 +32,8 @@ def test_a_waiting_job_keeps_its_id_and_place_and_takes_the_new_data(topic):
 
 
 def test_a_batch_reports_what_it_replaced(topic):
-    results = topic.call("publish", messages=[{"data": n, "unique": KEY} for n in range(3)])["results"]
+    messages = [{"data": number, "unique": KEY} for number in range(3)]
+    results = topic.call("publish", messages=messages)["results"]
     assert [result.get("replaced", False) for result in results] == [False, True, True]
     assert topic.drain() == [2]
 
@@ -157,7 +158,7 @@ def test_a_watcher_hears_of_each_change(cluster, topic, keep_ms):
     with cluster["n2"].connect() as watcher:
         def after(change):
             revision = topic.call("job", id=job)["revision"]
-            waiting = watcher.send("queue.job", id=job, after_revision=revision, wait_ms=LONG_MS // 2)
+            waiting = watcher.send("queue.job", id=job, after_revision=revision, wait_ms=300_000)
             watcher.call("queue.job", id=job)  # by now, the wait has most likely begun
             result = change()
             status = watcher.wait(waiting)
@@ -167,7 +168,7 @@ def test_a_watcher_hears_of_each_change(cluster, topic, keep_ms):
         [delivery], status = after(topic.consume)
         assert status["state"] == "in_flight"
         for done in (10, 20):
-            _, status = after(lambda done=done: topic.call("progress", id=delivery["id"], value=done))
+            _, status = after(lambda n=done: topic.call("progress", id=delivery["id"], value=n))
             assert status["progress"] == done
         _, status = after(lambda: topic.call("nack", id=delivery["id"], delay_ms=LONG_MS))
         assert (status["state"], status["progress"]) == ("delayed", 20)

@@ -35,6 +35,7 @@ def test_the_job_that_ended_last_comes_first(cluster: Cluster, rpc: Rpc) -> None
         (ids[0], "done", None), (ids[4], "removed", None), (ids[1], "done", {"sent": 1})]
     for job in jobs:
         whole = rpc.call("queue.job", id=job["id"])
+        del whole["revision"]
         assert job | {"topic": topic, "failures": 0} == {
             key: value for key, value in whole.items() if key != "position"} | {"id": job["id"]}
     for node in cluster.nodes:

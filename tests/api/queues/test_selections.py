@@ -101,4 +101,5 @@ def test_one_tenant_is_found_by_name_and_by_search(topic):
     assert (line["tenant"], line["ready"]) == ("acme", 2)
     assert topic.call("tenants", tenant="none")["tenants"] == []
     assert bodies_of(topic.lines("peek", "messages", search="acme")) == [1, 2]
-    assert bodies_of(topic.lines("peek", "messages", search="acme", tenant="acme", limit=1)) == [1, 2]
+    found = topic.lines("peek", "messages", search="acme", tenant="acme", limit=1)
+    assert bodies_of(found) == [1, 2]

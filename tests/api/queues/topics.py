@@ -21,7 +21,8 @@ class Topic:
         return ids
 
     def consume(self, count=1000, **fields):
-        return self.call("consume", **{"max": count, "visibility_ms": LONG_MS, **fields})["messages"]
+        fields.setdefault("visibility_ms", LONG_MS)
+        return self.call("consume", max=count, **fields)["messages"]
 
     def drain(self, **fields):
         """Acknowledges all that can be delivered, and returns the bodies."""

@@ -24,4 +24,5 @@ def sources():
 def writer(connection, version):
     topics = Topics(connection, lua=pathlib.Path(sources().name, "server/redis/lua"))
     topics.features, topics.fingerprint, topics.jobset_hashes = FEATURES[version], (), ()
+    topics.selection, topics.LATER_FIELDS = (), {"tenant": ""}
     return topics

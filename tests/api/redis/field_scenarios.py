@@ -78,6 +78,10 @@ class Scenario:
         self.do("queue.ack", ids=taken[2:4])
         self.do("queue.nack", id=taken[4], delay_ms=0)
         self.do("queue.publish", topic="$t/other", messages=[{"data": 1}, {"data": 2}])
+        for selector in "tenant", "group":
+            self.do("queue.pause", topic="$t", for_ms=HOUR, **{selector: "x"})
+        self.do("queue.publish", topic="$t", messages=[
+            {"data": 1, "group": group, "delay_ms": HOUR} for group in "yz"])
         self.objects |= {"$dead": ids[0], "$retried": ids[4], "$job": ids[5], "$delayed": ids[9],
                          "$delivery": taken[5]}
 
@@ -87,6 +91,7 @@ class Scenario:
         self.note("queue.job", id="$retried")
         self.note("queue.subscriptions", topic="$t/third")
         self.note("queue.info", topic="$t")
+        self.note("queue.controls", topic="$t")
         if "jobset" in self.request[1]:
             self.note("jobset.hashes", topic="$t", name=self.request[1]["jobset"])
         self.note("queue.peek", topic="$t", dead=True)

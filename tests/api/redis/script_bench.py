@@ -98,11 +98,12 @@ class Topics:
                                                 (LUA / "replies.def").read_text())]
     INFO += re.findall(r"^    X\(\w+, (\w+),", (ROOT / "core/api/topic_settings.def").read_text(),
                        re.MULTILINE)
-    LATER_FIELDS = {"tenant": ""}  # of a message
+    LATER_FIELDS = {"tenant": "", "debounce": ""}  # of a message
     features = ""
     grace = ("", "", "")  # RK_ARG_VALID_UNTIL, RK_ARG_GRACE_MS and RK_ARG_GRACE_ID
     fingerprint = ("",)  # RK_ARG_FINGERPRINT, which the scripts of 0.7.0 do not have
     jobset_hashes = ("",)  # RK_ENTER_JOBSET_HASHES, likewise
+    selection = ("",) * 6  # from RK_ADMIN_SELECTOR on, likewise
 
     def __init__(self, connection, has_clock=True, lua=LUA):
         self.redis = connection
@@ -193,10 +194,12 @@ class Topics:
 
     def configure(self, topic, **settings):
         flat = [part for item in settings.items() for part in item]
-        return self.run("configure", topic, topic, self.number(topic), HISTORY, 0, *flat)
+        return self.run("configure", topic, topic, self.number(topic), HISTORY, 0,
+                        *self.selection, *flat)
 
     def admin(self, op, topic, number="", dead=0, limit=1000, keys=(), name=None):
-        out = self.run(op, topic, name or topic, number, HISTORY, dead, limit, keys=keys)
+        rest = (limit, "", "", "", "") if op == "redrive" else self.selection
+        out = self.run(op, topic, name or topic, number, HISTORY, dead, *rest, keys=keys)
         return out and out[0]
 
     def info(self, topic):
@@ -204,7 +207,7 @@ class Topics:
         return {**info, "count": info["ready"] + info["delayed"] + info["in_flight"]}
 
     def peek(self, topic, dead=0, id="", after="", limit=100, bytes_max=1 << 20, state=""):
-        after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, state)
+        after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, state, "")
         self.more = int(after != b"")
         return out
 

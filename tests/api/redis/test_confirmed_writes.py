@@ -102,6 +102,8 @@ ROWS = [
     Row("queue.configure", plus(topic, keep_ms=HOUR_MS)),
     Row("queue.pause", topic),
     Row("queue.resume", topic),
+    Row("queue.plan", plus(topic, tenant="t", rate_max=1)),
+    Row("queue.remove", plus(topic, tenant="t")),
     Row("queue.purge", topic),
     Row("queue.drop", topic),
     Row("queue.discard_lost", topic),

@@ -37,6 +37,8 @@ FORMS = {
     "queue.job": [{"id": "$job"}],
     "queue.watch": [{"id": "$job"}],
     "queue.redrive": [{"topic": "$t"}, {"topic": "$t", "ids": ["$delayed"]}],
+    "queue.plan": [{"topic": "$t", "tenant": "b"}],
+    "queue.remove": [{"topic": "$t", "group": "g"}],
     "queue.subscribe": [{"topic": "$t/third", "to": "$t/other"}],
     "jobset.open": [{"topic": "$t", "name": "new"}],
     **{f"jobset.{verb}": [JOB_SET]
@@ -70,11 +72,13 @@ VALUES = {
     "bytes_max": 1 << 30, "wait_ms": 1, "fill_ms": 60_000, "takeover_ms": 1, "hash": "ab" * 32,
     "limits": "calls=5", "deadline_ms": 60_000, "position": "", "forward": False,
     "order": "round_robin", "lock.acquire limit": 2,
+    "queue.controls limit": 1, "queue.controls after": "group:x",
     "queue.configure retry_max_ms": 5 * HOUR, "queue.peek state": "delayed",
 }
 #: All requests of these verbs share one scenario.
-READS = {"check", "find", "finished", "hashes", "history", "info", "job", "list", "outbox", "peek",
-         "results", "stats", "subscriptions", "table", "tenants", "top", "watch"}
+READS = {"check", "controls", "find", "finished", "groups", "hashes", "history", "info", "job",
+         "list", "outbox", "peek", "results", "stats", "subscriptions", "table", "tenants",
+         "top", "watch"}
 #: The one excuse that a run may not need, because a sample can fall into its scenario.
 BEFORE_A_SAMPLE = ("queue.history cache.history", "topic cache", "", "it has no sample yet")
 #: Operations, fields, a condition on the other fields of the request, and why those fields can
@@ -101,6 +105,8 @@ EXCUSES = [
     ("queue.consume", "order", "topic", "one topic has no order"),
     ("queue.consume", "order group_batch", "!max", "one message has no order"),
     ("queue.peek", "limit report_failures", "id state search", "one message without failures"),
+    ("queue.peek queue.redrive", "*", "tenant group", "the selection is empty"),
+    ("queue.remove", "limit state dead", "state dead", "the selection is empty"),
     ("queue.redrive", "limit", "ids", "the IDs are the limit"),
     ("queue.redrive", "data", "to", "`to` skips a delayed job, as `count` shows"),
     ("schedule.set", "timezone", "every_ms", "an interval is the same in every zone"),
@@ -189,7 +195,7 @@ def excuse_for(operation, name, others):
         operations, names, condition, _ = excuse
         is_met = bool(others & set(condition.lstrip("!").split())) != condition.startswith("!")
         if any(fnmatch.fnmatch(operation, pattern) for pattern in operations.split()) and \
-                name in names.split() and (is_met or not condition):
+                (names == "*" or name in names.split()) and (is_met or not condition):
             return excuse
     return None
 

@@ -46,7 +46,7 @@ def took_general_path(connection: Connection) -> bool:
     return b"cmdstat_zrangebyscore" in commands
 
 
-@pytest.mark.parametrize("name", ["RK_MSG_TENAN", "RK_MSG_TENANTS", "RK_EBOGUS",
+@pytest.mark.parametrize("name", ["RK_MSG_TENAN", "RK_MSG_DEBOUNCES", "RK_EBOGUS",
                                   "RK_ONLY(a, 0, 'MSG', 'BODY BOGUS')",
                                   "RK_FLAGS_BUT(RK_TAKE_KEYED, RK_TAKE_BOGUS)"])
 def test_an_unknown_name_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str],
@@ -59,7 +59,8 @@ def test_an_unknown_name_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.C
 
 def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
                                           capfd: pytest.CaptureFixture[str]) -> None:
-    lua = changed(tmp_path, LAYOUT, "RK_MSG_TENANT)", "RK_MSG_TENANT, RK_TRIAL = RK_MSG_TENANT)")
+    lua = changed(tmp_path, LAYOUT, "RK_MSG_DEBOUNCE)",
+                  "RK_MSG_DEBOUNCE, RK_TRIAL = RK_MSG_DEBOUNCE)")
     with pytest.raises(subprocess.CalledProcessError):
         script("clock.lua", lua=lua)
     assert "cannot share" in capfd.readouterr().err
@@ -68,10 +69,10 @@ def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
 @pytest.mark.full
 @pytest.mark.parametrize("op, last_name, position", [
     ("publish", "RK_ARG_FINGERPRINT", 13), ("publish", "RK_ENTER_OBJECTS_MAX", 29),
-    ("publish", "RK_MSG_TENANT", 41), ("consume", "RK_CONSUME_NODE", 20),
+    ("publish", "RK_MSG_DEBOUNCE", 42), ("consume", "RK_CONSUME_NODE", 20),
     ("ack", "RK_SETTLE_VALUE", 21), ("deliver", "RK_ARG_FINGERPRINT", 13),
-    ("deliver", "RK_ENTER_OBJECTS_MAX", 29), ("deliver", "RK_MSG_TENANT", 41),
-    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 45)])
+    ("deliver", "RK_ENTER_OBJECTS_MAX", 29), ("deliver", "RK_MSG_DEBOUNCE", 42),
+    ("deliver", "RK_ORIGIN_KIND RK_OR_0", 46)])
 def test_a_new_argument_takes_the_general_path_if_it_is_set(
         tmp_path: pathlib.Path, connection: Connection, op: str, last_name: str,
         position: int) -> None:

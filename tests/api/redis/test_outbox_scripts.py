@@ -119,7 +119,7 @@ def test_objects_max_limits_only_what_is_stored(topics):
 
 def test_an_import_shares_entries_with_the_same_seq(topics):
     topics.routes("t", "a", "b")
-    message = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "")
+    message = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "")
     for to in ("a", "b", "b"):
         topics.run("entry", "t", to, HISTORY, 5, 0, topics.now, *message)
     assert topics.info("t")["outbox"] == 2
@@ -149,12 +149,12 @@ def test_no_script_appends_to_a_topic_that_is_not_watched(topics):
     assert topics.status == UNWATCHED
     topics.at(topics.now + 100)
     topics.routes("t", "a", dead_topic="d")
-    follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "next", "")
+    follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "", "next", "")
     for op, *args in (("consume", 1, "", 1 << 20, "c", ""),
                       ("nack", "b", "", "", 0, "", "", "", "", *delivery),
                       ("extend", "", "", 100, 0, "", "", "", "", *delivery),
                       ("ack", "", "", "", 1, "", "", "", "", *follow_up, *delivery),
-                      ("redrive", "far", "", HISTORY, "nf", 10)):
+                      ("redrive", "far", "", HISTORY, "nf", 10, "", "", "", "")):
         topics.run(op, "t", *args, keys=["q:{t}"] if op == "redrive" else [])
         assert topics.status == UNWATCHED, op
     assert topics.publish("t", BODY) is None and topics.status == UNWATCHED
@@ -231,7 +231,7 @@ def test_a_full_redis_takes_follow_ups_until_the_outboxes_hold_much(topics):
     topics.watch("t")
     topics.redis("CONFIG", "SET", "maxmemory", 1)
     ack = ("ack", "t", "", "", "", 1, "", "", "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0,
-           "", "", "next", "")
+           "", "", "", "next", "")
     first, second = topics.take("t"), topics.take("t")
     assert topics.run(*ack, *first) == [0]
     with pytest.raises(RedisError, match="OOM"):

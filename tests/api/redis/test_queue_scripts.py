@@ -389,7 +389,7 @@ STATES = "topic state attempts failures published reason consumer taken ended pr
 
 
 def job(topics, topic, id):
-    found = topics.run("job", topic, id)
+    found = topics.run("job", topic, id, "", "0")
     names = STATES.split()
     return dict(zip(names, found)) | {"tries": found[len(names):]}
 
@@ -437,9 +437,9 @@ def test_a_purge_of_very_many_ends_their_jobs_in_steps(topics):
 def test_more_tenants_than_one_command_takes_get_their_turns(topics):
     args = []
     for i in range(1000):
-        args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % 900}"]
+        args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % 900}", ""]
     ids = topics.publish("t", extra=args)
-    assert topics.run("tenants", "t", 1) == [900, [b"tenant-0", 2, 0, 0, 672]]
+    assert topics.run("tenants", "t", 1, "", "") == [900, [b"tenant-0", 2, 0, 0, 672]]
     assert [line[0] for line in topics.consume("t", 1000)] == ids
     assert topics.redis("EXISTS", "q:{t}:tenants:next") == 0
     topics.settle("ack", "t", *[(id, 1) for id in ids])
@@ -454,7 +454,7 @@ def test_a_changed_limit_releases_held_tenants_in_steps(topics, limit):
     for first in range(0, 2 * count, 1000):
         args = []
         for i in range(first, first + 1000):
-            args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % count}"]
+            args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % count}", ""]
         ids += topics.publish("t", extra=args)
 
     def take_all():

@@ -188,7 +188,7 @@ def test_progress_in_a_full_redis_has_a_reserve(topics):
     assert topics.settle("progress", "t", taken[1], value=BODY) == 0
     with pytest.raises(RedisError, match="OOM"):
         topics.settle("progress", "t", taken[1], value=RESULT)
-    assert BODY in topics.run("job", "t", taken[1][0])
+    assert BODY in topics.run("job", "t", taken[1][0], "", "0")
     topics.settle("ack", "t", *taken[5:])
     assert topics.settle("progress", "t", taken[1], value=RESULT) == 0
 

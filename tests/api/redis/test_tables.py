@@ -54,7 +54,7 @@ def test_nodes_of_both_formats_find_and_update_each_other_s_items(topics: Topics
         for repeat in ({"publish_id": name}, {"scope": 3, "unique": name},
                        {"client": name, "seq": 1}):
             assert reader.publish("t", BODY, **repeat)[0] == id
-        assert reader.run("job", "t", id)[10] == BODY
+        assert reader.run("job", "t", id, "")[10] == BODY
         reader.publish("t", BODY, origins=[(name, HISTORY, 5, 0)])
         assert reader.info("t")["count"] == 0
         [id] = reader.publish("t", BODY, fence=7, fence_name=name)
@@ -62,7 +62,7 @@ def test_nodes_of_both_formats_find_and_update_each_other_s_items(topics: Topics
             writer.publish("t", BODY, fence=6, fence_name=name)
         reader.settle("nack", "t", writer.take("t"), delay=0, reason="why")
         reader.settle("ack", "t", reader.take("t"))
-        assert writer.run("job", "t", id)[1:4] == [b"done", 2, 1]
+        assert writer.run("job", "t", id, "")[1:4] == [b"done", 2, 1]
 
 
 @pytest.mark.full
@@ -129,7 +129,7 @@ def test_a_burst_does_not_shift_publish_times(topics: Topics, options: dict[str,
     assert topics.info("t")["since"] == topics.peek("t")[0][7] == published_at
     assert topics.consume("t", flags="d")[0][7] == published_at
     topics.settle("nack", "t", (id, 1), dead=1)
-    assert topics.run("job", "t", id)[4] == published_at
+    assert topics.run("job", "t", id, "", "0")[4] == published_at
 
 
 @pytest.mark.parametrize("count, cost, calls_max", [(512, 4000, 2), (10000, 336, 3)])

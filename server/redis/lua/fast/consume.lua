@@ -53,7 +53,8 @@ local function deliveries_add(response, base, s, ids, bytes_max, flags)
     local has_details = flags:find(RK_TAKE_DETAILS, 1, true)
     local has_time = has_details or flags:find(RK_TAKE_FAILURES, 1, true)
     if s[RK_SUMMARY_IS_FINAL] == '' then
-        s[RK_SUMMARY_IS_FINAL] = call('HGET', base .. ':info', 'deliveries_max') == '1' and '1' or '0'
+        local deliveries_max = call('HGET', base .. ':info', 'deliveries_max')
+        s[RK_SUMMARY_IS_FINAL] = deliveries_max == '1' and '1' or '0'
     end
     if s[RK_SUMMARY_HAS_STATES] == 1 then known, count = states_read(base, ids, bytes_max) end
     local bytes, costs, orders, states = 0, 0, nil, nil
@@ -81,7 +82,8 @@ local function deliveries_add(response, base, s, ids, bytes_max, flags)
         response[RK_TAKEN_END + i] = s[RK_SUMMARY_IS_FINAL] == '1' and
             {id, 1, priority, '', body, '', 'F', published, 0, first_at, deliveries, 0, 1, 0} or
             has_details and {id, 1, priority, '', body, '', 'F', published, 0, now, 1} or
-            has_time and {id, 1, priority, '', body, '', 'F', published} or {id, 1, priority, '', body}
+            has_time and {id, 1, priority, '', body, '', 'F', published} or
+            {id, 1, priority, '', body}
     end
     return count, orders, states
 end

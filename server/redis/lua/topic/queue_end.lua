@@ -31,7 +31,9 @@ local function endings()
             'pauses'}) do
             if (topic[field] or 0) ~= 0 then return false end
         end
-        if bucket_full_at(topic_bucket(topic)) > now or buckets_used(topic) ~= 0 then return false end
+        if bucket_full_at(topic_bucket(topic)) > now or buckets_used(topic) ~= 0 then
+            return false
+        end
         return (topic.dead_topic or '') == '' and not is_configured(topic) and
             call('HEXISTS', topic.base .. ':dead:info', 'order') == 0
     end

@@ -43,7 +43,8 @@ end
 
 -- The job that a message replaces, if any. core/api/contracts/debounce.h has the rules.
 local function replaced_by(topic, input)
-    local m = input.debounce and not topic.routed and debounce_holder(topic, input.group, input.tenant)
+    local m = input.debounce and not topic.routed and
+        debounce_holder(topic, input.group, input.tenant)
     return m and m.state ~= 'F' and m
 end
 
@@ -57,7 +58,8 @@ local function replace(topic, m, input)
         input.deliver_at, input.delay_ms = 0, math.max(first_at + input.debounce - now, 0)
     end
     if m.attempt ~= 0 then
-        body, m.settled = with_headers(body, {{ATTEMPTS, text(m.attempt) .. ',' .. text(first_at)}}), 's'
+        body = with_headers(body, {{ATTEMPTS, text(m.attempt) .. ',' .. text(first_at)}})
+        m.settled = 's'
     end
     job_discard(topic, m)
     ready_remove(topic, m)

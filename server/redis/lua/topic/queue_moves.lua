@@ -114,7 +114,8 @@ end
 
 -- The job that has superseded this one, if it is debounced.
 local function successor_of(topic, m)
-    local holder = is_debounced(m) and not topic.is_dead and debounce_holder(topic, m.group, m.tenant)
+    local holder = is_debounced(m) and not topic.is_dead and
+        debounce_holder(topic, m.group, m.tenant)
     return holder and holder.id ~= m.id and holder
 end
 

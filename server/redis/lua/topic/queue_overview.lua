@@ -33,7 +33,8 @@ local function controls_show(topic)
     local from, to = after ~= '' and '(' .. after or '-', '+'
     if selector ~= '' then from, to = '[' .. selector, '[' .. selector end
     local limit = ARGV[RK_OVERVIEW_LIMIT] + 0
-    local names = call('ZRANGEBYLEX', topic.base .. ':controls:names', from, to, 'LIMIT', 0, limit + 1)
+    local names =
+        call('ZRANGEBYLEX', topic.base .. ':controls:names', from, to, 'LIMIT', 0, limit + 1)
     local answer = answer_of(names[limit + 1] and names[limit] or '')
     for i = 1, math.min(#names, limit) do
         answer[RK_RESULT_END + i] = controls().show(topic, names[i])

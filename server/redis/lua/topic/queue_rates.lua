@@ -16,7 +16,9 @@ end
 local function bucket_debt(bucket, rate, at)
     if at >= bucket_full_at(bucket) then return 0 end
     local from, to, used = period_ms(bucket.period), period_ms(rate.period), bucket.used
-    if from ~= to then used = (used - used % from) / from * to + math.ceil(used % from * to / from) end
+    if from ~= to then
+        used = (used - used % from) / from * to + math.ceil(used % from * to / from)
+    end
     return math.max(math.min(used, rate.max * to) - math.max(at - bucket.at, 0) * rate.max, 0)
 end
 

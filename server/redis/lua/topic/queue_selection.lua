@@ -8,7 +8,8 @@
 local function selection_begin(selector, state, position, first, second)
     local LOOKS_MAX = 2048
     local numbers = {position:match('^s(%d+)%.(%d+)%.(%d+)%.(%d+)$')}
-    local selection = {tenant = selector:match('^tenant:(.*)'), group = selector:match('^group:(.*)'),
+    local selection = {
+        tenant = selector:match('^tenant:(.*)'), group = selector:match('^group:(.*)'),
         state = state, looks = LOOKS_MAX}
     for i = 1, 2 do
         local topic = i == 1 and first or i == 2 and second
@@ -24,7 +25,8 @@ local function candidates_of(selection, topic, after)
     if selection.group then
         local prefix = format('%04d', #selection.group) .. selection.group
         for i, member in ipairs(call('ZRANGEBYLEX', topic.base .. ':groups',
-            '[' .. prefix .. format('%016.0f', after + 1), '[' .. prefix .. '\255', 'LIMIT', 0, BATCH))
+            '[' .. prefix .. format('%016.0f', after + 1), '[' .. prefix .. '\255',
+            'LIMIT', 0, BATCH))
         do
             ids[i], orders[i] = member:sub(#prefix + 17), member:sub(#prefix + 1, #prefix + 16) + 0
         end

@@ -85,7 +85,8 @@ function fairness()
     local function limits_of(topic, tenant)
         if tenant.limits then return tenant.limits end
         local limits = topic.plans + topic.pauses ~= 0 and tenant.name ~= '' and
-            controls().get(topic, 'tenant:' .. tenant.name) or {in_flight_max = 0, max = 0, paused = 0}
+            controls().get(topic, 'tenant:' .. tenant.name) or
+            {in_flight_max = 0, max = 0, paused = 0}
         if limits.in_flight_max == 0 then limits.in_flight_max = topic.tenant_in_flight_max end
         if limits.max == 0 then
             limits.max, limits.period = topic.tenant_rate_max, topic.tenant_rate_period_ms
@@ -322,7 +323,9 @@ function fairness()
     function tenants.outlook(topic)
         local count = tenants.allowance(topic)
         local holds = has_tenant_limits(topic) or topic.pauses > topic.paused_groups
-        if count > 0 and (holds or topic.recheck ~= 0) and not tenants.first(topic) then count = 0 end
+        if count > 0 and (holds or topic.recheck ~= 0) and not tenants.first(topic) then
+            count = 0
+        end
         if count > 0 then
             return holds and math.min(count, call('ZCARD', key(topic, ':next'))) or count
         end

@@ -14,7 +14,8 @@ def plans_and_pauses(store: Any, at: str) -> None:
     store("queue.publish", topic=topic, messages=[{"data": "daily", "tenant": "daily"}] * 2)
     store("queue.ack", id=store("queue.consume", topic=topic)["id"])
     store("queue.publish", topic=topic, messages=[
-        {"data": "paused", "tenant": "paused"}, {"data": "grouped", "group": "g"}, {"data": "free"}])
+        {"data": "paused", "tenant": "paused"}, {"data": "grouped", "group": "g"},
+        {"data": "free"}])
     store.later(at + "a period is kept", "queue.info", {"rate_period_ms": 60000}, topic=topic)
     store.later(at + "plans and pauses are kept", "queue.controls", {"controls": [
         {"group": "g", "paused": True},

@@ -13,7 +13,7 @@ own_packages = {name.partition(".")[0] for name in names} | {"rukun"}
 
 
 def is_adapter(name: str) -> bool:
-    return name.partition(".")[0] != "rukun" or name.startswith("rukun.backends.")
+    return name.partition(".")[0] != "rukun" or name.startswith(("rukun.backends.", "rukun.otel"))
 
 
 if mode == "with-frameworks":
