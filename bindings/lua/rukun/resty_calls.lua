@@ -166,6 +166,7 @@ for operation in ([[
     queue.info queue.job queue.list queue.outbox queue.peek queue.stats queue.subscriptions
     queue.table queue.tenants queue.top queue.watch quota.list role.list schedule.list session.list
     token.access_key token.list jobset.info jobset.list jobset.results jobset.hashes queue.finished
+    queue.controls queue.groups
 ]]):gmatch("%S+") do reads[operation] = true end
 
 local function failure(message, code, details)

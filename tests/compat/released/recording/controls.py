@@ -31,7 +31,7 @@ def debounce(store: Any, at: str) -> None:
     job = store("queue.consume", topic=topic)
     store("queue.progress", id=job["id"], value=50)
     store("queue.nack", id=job["id"], delay_ms=0)
-    store.later(at + "progress without history", "queue.job", {"progress": 50}, topic=topic,
+    store.later(at + "progress without history", "queue.job", {"progress": 50}, None, topic=topic,
                 unique_key="doc")
     store.later(at + "a job is replaced", "queue.publish", {"replaced": True}, topic=topic,
                 data="new", unique=unique)
