@@ -96,7 +96,13 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word, cha
 {
     const struct cli_option_info *option = &cli_options[id];
     void *field = (char *)cli + option->offset;
-    cli->given |= (cli_option_set)1 << id;
+    const cli_option_set bit = (cli_option_set)1 << id;
+    /* A later global option overrides that of an alias. */
+    if (option->kind == CLI_KIND_TEXT && (cli->given & ~CLI_COMMON & bit) != 0) {
+        fprintf(rk_stderr(), "rukun: %s can be given only once\n", word);
+        return EXIT_USAGE;
+    }
+    cli->given |= bit;
     cli->typed[id] = word;
     char *end = NULL;
     if (option->kind != CLI_KIND_FLAG && option->kind != CLI_KIND_PATH &&

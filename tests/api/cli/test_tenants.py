@@ -79,6 +79,7 @@ def test_a_removal_asks_on_a_terminal(shell, answer, left):
 @pytest.mark.parametrize("line", [
     *(f"{verb} t --tenant=" for verb in
       ("pause", "resume", "peek", "redrive", "remove", "tenants", "controls", "failures")),
+    "remove t --tenant a --tenant b --yes",
     "remove t", "remove t --group=", "pause t --tenant a --group b", "pause t --duration 0",
     "plan t a", "plan t a --rate-max none", "plan t a --remove --rate-max 1",
     "redrive t id --tenant a", "publish t 1 --replace", "publish t 1 --unique k --delay-max 1s",
