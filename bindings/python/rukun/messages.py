@@ -13,6 +13,9 @@ from . import _rukun, tracing, values
 from .serializers import Codec
 from .values import Duration
 
+HEADERS_MAX = 64
+HEADER_BYTES = 4096
+
 _carriers: list[Callable[[dict[str, str]], Any]] = []
 #: A worker's list, which gets an item once its handler creates a `Message`.
 created_by_handler: contextvars.ContextVar[list[bool] | None] = contextvars.ContextVar(
@@ -23,6 +26,13 @@ def carry(inject: Callable[[dict[str, str]], Any]) -> None:
     """From now on inject(headers) is called for each publish of this process, and what it adds
     travels with the message. For OpenTelemetry, use `rukun.otel.instrument` instead."""
     _carriers.append(inject)
+
+
+def _with_carried(own: Mapping[str, str], carried: dict[str, str]) -> dict[str, str]:
+    """Leaves out what does not fit. A caller's baggage must not make a publish fail."""
+    fitting = [(name, value) for name, value in carried.items()
+               if name not in own and len(str(value).encode()) <= HEADER_BYTES]
+    return dict(fitting[:max(HEADERS_MAX - len(own), 0)]) | dict(own)
 
 
 def publish_options(id: str | None = None, group: str | None = None, delay: Duration = 0,
@@ -38,7 +48,7 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
     for inject in _carriers:
         inject(carried)
     if carried:
-        headers = carried | dict(headers or {})
+        headers = _with_carried(headers or {}, carried)
     if unique_until not in ("acked", "queued", "window"):
         raise ValueError(f"unique_until: expected acked, queued or window, got {unique_until!r}")
     if not isinstance(replace, bool):

@@ -97,6 +97,18 @@ def test_the_spans_follow_the_messaging_conventions(client, topic, traces):
     assert process.parent.span_id == process.links[0].context.span_id == one.context.span_id
 
 
+def test_context_that_does_not_fit_is_left_out(client, topic, traces):
+    queue, full = client.queue(f"{topic}/a"), {f"h{number}": "" for number in range(64)}
+    large = baggage.set_baggage("a", "x" * 2100, baggage.set_baggage("b", "y" * 2100))
+    token = context.attach(large)
+    try:
+        queue.publish(1)
+        queue.publish(2, headers=full)
+    finally:
+        context.detach(token)
+    assert [set(job.headers) for job in queue.take(max=2)] == [{"traceparent"}, set(full)]
+
+
 def test_a_failure_is_an_error_and_a_snooze_is_none(app, topic, traces):
     outcomes = [rukun.Snooze(600), KeyError("a")]
 

@@ -6,10 +6,9 @@ import json
 from typing import Any
 
 from .. import _rukun, errors
+from ..messages import HEADER_BYTES, HEADERS_MAX
 
 _NAME_BYTES = 512
-_HEADERS_MAX = 64
-_HEADER_BYTES = 4096
 _DEPTH_MAX = 64
 _DAY_MS = 86_400_000
 #: The name of each option in the table, its name for the caller, and its maximum.
@@ -47,11 +46,11 @@ def check_options(topic: str, options: dict[str, Any]) -> None:
     if "fence_name" in options and not options.get("fence"):
         raise errors.make(_rukun.EINVAL, "fence: required when fence_name is set", "fence")
     headers = options.get("headers", {})
-    if len(headers) > _HEADERS_MAX:
-        raise _out_of_bounds("headers", f"{len(headers)} given, but the limit is {_HEADERS_MAX}")
+    if len(headers) > HEADERS_MAX:
+        raise _out_of_bounds("headers", f"{len(headers)} given, but the limit is {HEADERS_MAX}")
     for name, value in headers.items():
         _check_text(name, "header name", 1, _NAME_BYTES)
-        _check_text(value, f"header {name!r}", 0, _HEADER_BYTES)
+        _check_text(value, f"header {name!r}", 0, HEADER_BYTES)
 
 
 def check_data(data: bytes, encoding: int, size_max: int) -> None:
