@@ -172,9 +172,14 @@ static int json_read(lua_State *L)
     return failed != 0 ? lua_error(L) : 1;
 }
 
-static json_t *json_of(lua_State *L, int depth, bool *needs_17_digits);
+/* Which precisions the floats of a value need. Jansson prints all with the same one. */
+struct precisions {
+    bool has_15, has_17;
+};
 
-static json_t *json_of_number(lua_State *L, bool *needs_17_digits)
+static json_t *json_of(lua_State *L, int depth, struct precisions *digits);
+
+static json_t *json_of_number(lua_State *L, struct precisions *digits)
 {
     double real = lua_tonumber(L, -1);
     char text[32];
@@ -183,14 +188,12 @@ static json_t *json_of_number(lua_State *L, bool *needs_17_digits)
 #else
     if (real == floor(real)) return fabs(real) < 1e15 ? json_integer((json_int_t)real) : NULL;
 #endif
-    if (!*needs_17_digits) {
-        (void)snprintf(text, sizeof(text), "%.15g", real);
-        *needs_17_digits = strtod(text, NULL) != real;
-    }
-    return json_real(real);
+    (void)snprintf(text, sizeof(text), "%.15g", real);
+    *(strtod(text, NULL) == real ? &digits->has_15 : &digits->has_17) = true;
+    return digits->has_15 && digits->has_17 ? NULL : json_real(real);
 }
 
-static json_t *json_of_table(lua_State *L, int depth, bool *needs_17_digits)
+static json_t *json_of_table(lua_State *L, int depth, struct precisions *digits)
 {
     size_t length = length_of(L, -1), count = 0;
     bool is_array = length != 0;
@@ -205,9 +208,9 @@ static json_t *json_of_table(lua_State *L, int depth, bool *needs_17_digits)
         size_t size = 0;
         const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tolstring(L, -2, &size) : NULL;
         bool is_next = lua_type(L, -2) == LUA_TNUMBER && lua_tonumber(L, -2) == (lua_Number)++count;
-        if (is_array ? is_next && json_array_append_new(json, json_of(L, depth + 1, needs_17_digits)) == 0
+        if (is_array ? is_next && json_array_append_new(json, json_of(L, depth + 1, digits)) == 0
                      : key != NULL && strlen(key) == size &&
-                           json_object_set_new(json, key, json_of(L, depth + 1, needs_17_digits)) == 0)
+                           json_object_set_new(json, key, json_of(L, depth + 1, digits)) == 0)
             continue;
         lua_pop(L, 2);
         json_decref(json);
@@ -217,14 +220,14 @@ static json_t *json_of_table(lua_State *L, int depth, bool *needs_17_digits)
 }
 
 /* The value at the top of the stack. It raises no Lua error, so nothing can leak. */
-static json_t *json_of(lua_State *L, int depth, bool *needs_17_digits)
+static json_t *json_of(lua_State *L, int depth, struct precisions *digits)
 {
     size_t size = 0;
     if (lua_rawequal(L, -1, NULL_AT)) return json_null();
     switch (lua_type(L, -1)) {
     case LUA_TBOOLEAN: return json_boolean(lua_toboolean(L, -1));
-    case LUA_TNUMBER: return json_of_number(L, needs_17_digits);
-    case LUA_TTABLE: return json_of_table(L, depth, needs_17_digits);
+    case LUA_TNUMBER: return json_of_number(L, digits);
+    case LUA_TTABLE: return json_of_table(L, depth, digits);
     case LUA_TSTRING: {
         const char *text = lua_tolstring(L, -1, &size);
         return json_stringn(text, size);
@@ -236,12 +239,12 @@ static json_t *json_of(lua_State *L, int depth, bool *needs_17_digits)
 /* json_write(value, null, mark) -> text, or nil if rukun.json must write or reject the value */
 static int json_write(lua_State *L)
 {
-    bool needs_17_digits = false;
+    struct precisions digits = {false, false};
     luaL_checktype(L, ARRAY_MARK_AT, LUA_TTABLE);
     lua_pushvalue(L, 1);
-    json_t *json = json_of(L, 0, &needs_17_digits);
+    json_t *json = json_of(L, 0, &digits);
     char *text = json_dumps(json, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS |
-                                      JSON_REAL_PRECISION(needs_17_digits ? 17 : 15));
+                                      JSON_REAL_PRECISION(digits.has_17 ? 17 : 15));
     json_decref(json);
     if (text == NULL) return 0;
     lua_pushstring(L, text);

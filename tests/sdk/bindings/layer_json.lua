@@ -49,6 +49,7 @@ for _, float in ipairs { 0.1 + 0.2, 1 / 3, 5e-324, 1.7976931348623157e308, 12345
     check(json.decode(json.encode(float)) == float, "a float comes back exactly")
     check(same(json.decode(values.encode({ 0.5, float })[1]), array { 0.5, float }), "also from C")
 end
+check(values.encode({ 19.99, 1 / 3 })[1] == "[19.99,0.33333333333333331]", "floats are independent")
 check(json.encode({ 1, 2, 3 }) == "[1,2,3]", "a sequence is an array")
 check(json.encode({ b = 1, a = 2 }) == '{"a":2,"b":1}', "one text for one value")
 check(values.encode({ b = 0.1, ["a\0"] = 2 })[1] == '{"a\\u0000":2,"b":0.1}', "a NUL in a key")
