@@ -1617,7 +1617,7 @@ paths:
     post:
       operationId: "queue.redrive"
       summary: "Requeue dead-lettered messages"
-      description: "Moves messages from a dead-letter queue back to a topic, oldest first, and gives them a new set of `deliveries_max` attempts. It skips in-flight messages. If the destination is full, a move within a topic or `{tag}` stops, and other messages wait in the relay. It also stops at a dead letter whose source the token may not redrive to, and fails with `forbidden` if it has moved nothing. The response waits up to a second for the relay.\n\nPermission: `queue.redrive`. Built-in roles: `admin`, `app`."
+      description: "Moves messages from a dead-letter queue back to a topic, oldest first, and gives them a new set of `deliveries_max` attempts. It skips in-flight messages. If the destination is full, a move within a topic or `{tag}` stops, and other messages wait in the relay. It also stops at a dead letter whose source the token may not redrive to, and fails with `forbidden` if it has moved nothing. Without `to`, the response waits up to a second for the relay.\n\nPermission: `queue.redrive`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:

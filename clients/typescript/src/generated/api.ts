@@ -3606,7 +3606,7 @@ export interface QueuePurgeResponse {
  * of `deliveries_max` attempts. It skips in-flight messages. If the destination is full, a move
  * within a topic or `{tag}` stops, and other messages wait in the relay. It also stops at a dead
  * letter whose source the token may not redrive to, and fails with `forbidden` if it has moved
- * nothing. The response waits up to a second for the relay.
+ * nothing. Without `to`, the response waits up to a second for the relay.
  *
  * Permission: `queue.redrive`. Built-in roles: `admin`, `app`.
  */
