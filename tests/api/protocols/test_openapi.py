@@ -10,6 +10,7 @@ import threading
 import jsonschema
 import pytest
 
+from api.protocols.openapi_controls import use_controls, use_tags
 from harness.engine_markers import needs_events
 from harness.openapi import TOKEN, Api, admin_flags, is_valid, properties
 from harness.openapi_samples import LONG_MS, Sample, forms
@@ -568,7 +569,8 @@ def use_tls(api, folder):
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (diagnose, call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
                 use_raw_routes, use_other_routes, search_many_topics, list_consumers, use_job_sets,
-                consume_with_details, time_out_a_job, consume_without_json_form, change_members):
+                consume_with_details, time_out_a_job, consume_without_json_form, use_controls,
+                use_tags, change_members):
         use(api)
     if ENGINE == "embedded":
         lose_the_quorum(api)

@@ -277,7 +277,7 @@ def test_loading():
 
 def test_wait_for_replicas(redis):
     with Redis(replicaof=f"127.0.0.1 {redis.port}") as replica:
-        with Probe(redis.url(query="wait-ms=400")) as probe:
+        with Probe(redis.url(query="wait=0&wait-ms=400")) as probe:
             probe.wait_up()
             wait_until(lambda: probe.send("SET", "k", "v", flags="w1")["replicas"] == 1,
                        what="the replica is in step")

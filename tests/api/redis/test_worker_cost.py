@@ -65,7 +65,8 @@ def test_a_retry_gets_the_same_message(worker: Worker, loses_seqs: bool) -> None
 def test_idle_polls_write_nothing(worker: Worker, fields: dict[str, str]) -> None:
     def stored() -> list[Any]:
         script = "return redis.sha1hex(redis.call('DUMP', KEYS[1]) or '')"
-        return [worker.calls("set")] + [
+        # Each WAIT for replicas follows a SET of a temporary key.
+        return [worker.calls("set") - worker.calls("wait")] + [
             master("EVAL", script, 1, key) for master in worker.masters
             for key in sorted(master("KEYS", "q:*client*") + master("KEYS", "rukun:*consumers*"))]
 

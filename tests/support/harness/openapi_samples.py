@@ -41,6 +41,8 @@ class Sample:
             do("queue.configure", topic=name, keep_ms=LONG_MS, visibility_ms=LONG_MS,
                retry_ms=LONG_MS, retry_max_ms=LONG_MS)
             do("queue.publish", topic=name, messages=[{"data": n} for n in range(3)])
+            if "unique_key" in fields:
+                do("queue.publish", topic=name, data=3, unique={"key": name})
         if self.area == "queue" and self.operation != "queue.subscribe":  # It would need force.
             known["id"] = do("queue.consume", topic=name)["id"]
         if "jobset" in fields or self.area == "jobset" and self.operation != "jobset.open":
@@ -88,6 +90,8 @@ class Sample:
         """A request with these fields, limited to the sample's objects where that is possible."""
         known = properties(self.api.bodies[self.operation])
         fields = [*fields, *(name for name in ("cache", "prefix") if name in known)]
+        if "unique_key" in fields and "topic" not in fields:
+            fields.append("topic")
         self.prepare(fields)
         return {field: self.value(field, known[field]) for field in fields}
 
