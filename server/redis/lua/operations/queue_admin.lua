@@ -59,7 +59,7 @@ function admin.plan(topic)
 end
 
 function admin.remove(topic)
-    local REMOVAL_LOOKS = 8 -- what a removal costs, so that Redis serves others in between
+    local REMOVAL_LOOKS = 32 -- what a removal costs, so that Redis serves others in between
     if not topic.is_absent and ARGV[RK_ADMIN_DEAD] == '1' and not topic.is_dead then
         topic = topic_dead(topic)
     end
