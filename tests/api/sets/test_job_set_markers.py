@@ -77,7 +77,7 @@ def test_markers_stop_new_sets_but_no_publisher(rpc: Rpc, team: str) -> None:
 @test_job_set_cause.on_redis
 def test_no_set_runs_twice_in_a_small_redis() -> None:
     with Cluster(size=1) as nodes, nodes.wait_ready()["n1"].connect() as rpc:
-        keys = keys_of("uploads", range(3000))
+        keys = keys_of("uploads", range(5000))
         submit(rpc, keys[:20])
         used = re.search(r"used_memory:(\d+)", nodes.redis.own("INFO", "memory"))
         assert used

@@ -61,6 +61,7 @@ def test_a_small_tenant_is_found_limited_paused_and_emptied(node, open_page, tmp
     has_rows(page, TENANTS, 1)
 
     page.click("Plan …", f"{TENANTS} button")
+    page.wait("document.querySelector('dialog select') !== null")
     page.run("document.querySelector('dialog select').value = 60000")
     fill(page, "Save", {"Deliveries": "30"})
     wait_closed(page)

@@ -143,13 +143,13 @@ def test_scripts_of_topics_wait_until_their_slot_is_moved(move):
 def test_scripts_of_caches_wait_or_are_whole(move):
     m = move("{k}")
     names = ["cache:{k}", "cache:{k}:fill", "cache:{k}:fences", "cache:{k}:request:c/1"]
-    change = ["ch", "{", 600000, "", "", ""]
-    put = names, [*change, "new", "json", 0, 0, "", "", "", 9, "", "", ""]
+    change = ["ch", "{", 600000, "", "", "", ""]
+    put = names, [*change, "new", "json", 0, 0, "", "", "", 9, "", "", "", "", ""]
     calls = {
         "put": put,
         "add": ([names[0], names[1], names[3]], [*change, 1, 1, 0, "", ""]),
         "delete": ([names[0], names[1], names[3]], [*change, ""]),
-        "import": ([names[0], names[2], "cache:{k}:none"], ["entry", "v", "json", 5, 0, 0]),
+        "import": ([names[0], names[2], "cache:{k}:none"], ["entry", "v", "json", 5, 0, 0, ""]),
     }
 
     def run(connection, name):
