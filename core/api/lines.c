@@ -93,8 +93,7 @@ uint32_t rk_cache_lines_sort(struct rk_cache_line *lines, uint32_t count, uint64
     return kept > most ? (uint32_t)most : kept;
 }
 
-struct rk_slice rk_job_revision(char out[static RK_REVISION_SIZE],
-                                const struct rk_job_out *job)
+struct rk_slice rk_job_revision(char out[RK_REVISION_SIZE], const struct rk_job_out *job)
 {
     uint64_t hash =
         rk_hash_mix(rk_hash_seeded(job->state, job->attempts),

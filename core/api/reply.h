@@ -149,8 +149,7 @@ struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
 
 /* The `revision` of queue.job. Every node and engine computes the same text. */
 enum { RK_REVISION_SIZE = 17 };
-struct rk_slice rk_job_revision(char out[static RK_REVISION_SIZE],
-                                const struct rk_job_out *job);
+struct rk_slice rk_job_revision(char out[RK_REVISION_SIZE], const struct rk_job_out *job);
 
 enum {
     RK_FINISHED_EXAMINED_MAX = 1024, /* records for one page of queue.finished */

@@ -31,7 +31,7 @@ static inline size_t rk_stored_group_size(const struct rk_message_in *message)
     return message->replaces ? 1 + message->unique_key.size : message->group.size;
 }
 
-static inline struct rk_slice rk_hidden_group(uint8_t out[static RK_GROUP_MAX],
+static inline struct rk_slice rk_hidden_group(uint8_t out[RK_GROUP_MAX],
                                               struct rk_slice key)
 {
     out[0] = '\0';

@@ -9,7 +9,10 @@
 /* With 16 digits, a number is exact in a Redis script too. */
 enum { DIGITS_MAX = 16 };
 
-struct rk_slice rk_control_name(uint8_t out[static RK_CONTROL_NAME_MAX],
+_Static_assert(RK_CONTROL_NAME_MAX == sizeof(RK_CONTROL_TENANT) - 1 + RK_NAME_MAX,
+               "the longest name of a control");
+
+struct rk_slice rk_control_name(uint8_t out[RK_CONTROL_NAME_MAX],
                                 const struct rk_request *request)
 {
     if (!rk_request_has_selector(request)) return RK_SLICE_EMPTY;

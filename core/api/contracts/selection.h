@@ -17,16 +17,13 @@
 #define RK_CONTROL_TENANT "tenant:"
 #define RK_CONTROL_GROUP  "group:"
 
-_Static_assert(RK_CONTROL_NAME_MAX == sizeof(RK_CONTROL_TENANT) - 1 + RK_NAME_MAX,
-               "the longest name of a control");
-
 enum {
     RK_CONTROL_BYTES = 448,      /* logical, without the name */
     RK_GROUP_COUNTED_MAX = 1000, /* messages of a group in queue.groups */
 };
 
 /* The name of the control that the request selects. It is empty for the whole topic. */
-struct rk_slice rk_control_name(uint8_t out[static RK_CONTROL_NAME_MAX],
+struct rk_slice rk_control_name(uint8_t out[RK_CONTROL_NAME_MAX],
                                 const struct rk_request *request);
 /* Sets the line's tenant or group, which borrows from the name. False: it is no such name.
  */

@@ -396,10 +396,9 @@ static inline void rk_job_announce(const struct rk_apply *apply,
                                    const struct rk_topic *topic, uint64_t number)
 {
     const struct rk_machine_output *output = apply != NULL ? apply->output : NULL;
-    if (output != NULL && output->job_ended != NULL)
-        output->job_ended(output->context,
-                          &(struct rk_delivery_id){.slot = topic->slot, .message = number},
-                          RK_ENDING_PENDING);
+    if (output == NULL || output->job_ended == NULL) return;
+    const struct rk_delivery_id id = {topic->slot, 0, number, 0};
+    output->job_ended(output->context, &id, RK_ENDING_PENDING);
 }
 /* Changes the state and what follows from it; not the timer. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,

@@ -4,7 +4,6 @@
 #define RUKUN_TENANT_H
 
 #include "../rukun.h"
-#include "topic.h"
 
 #ifdef __cplusplus
 extern "C" {

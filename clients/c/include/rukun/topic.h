@@ -312,4 +312,7 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_cancel_by_key(rukun_client *
 #ifdef __cplusplus
 }
 #endif
+
+#include "tenant.h" /* last, because it uses the types above */
+
 #endif
