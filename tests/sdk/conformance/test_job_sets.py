@@ -48,11 +48,12 @@ def test_results_and_a_redrive(sdk: Sdk, has_dead_topic: bool) -> None:
 
 @needs("jobsets")
 def test_a_repeated_submit_adds_no_job_twice(sdk: Sdk) -> None:
-    proxy, key, crash = sdk.proxy(), key_of(sdk), Reject("forbidden")
+    proxy, key, crash = sdk.proxy(), key_of(sdk), Reject("forbidden", times=float("inf"))
     crash.when = lambda fields: fields["jobset_offset"] > 0
     proxy.script("queue.publish", DropResponse(), crash)
     client = sdk.connect(proxy)
     assert submit(client, key, ITEMS).error().outcome == "unknown"
+    proxy.script("queue.publish")
     early = take_all(sdk, key["topic"])
     sdk.admin("queue.ack", ids=[job["id"] for job in early])
     for other in ITEMS[::-1], ITEMS[:5]:
