@@ -1,6 +1,7 @@
 """The rule `manual` finds long pages, long guides and examples without a tab."""
 
 import pathlib
+import re
 
 import manual
 from tree import Tree
@@ -31,3 +32,14 @@ def test_an_example_without_a_tab(tmp_path: pathlib.Path) -> None:
     tab = "<details>\n<summary>Go</summary>\n\n```go\n```\n</details>\n"
     assert findings(tmp_path, {"docs/concepts/a.md": tab + "```sh\n```\n```python\n```\n",
                                "docs/clients/a.md": "```go\n```\n"}) == ["docs/concepts/a.md:9"]
+
+
+def test_sizing_has_the_memory_levels_of_the_code() -> None:
+    root = pathlib.Path(__file__).parents[2]
+    header = (root / "core/policy/thresholds.h").read_text()
+    level = {name: int(value) for name, value in re.findall(r"RK_(\w+) = (\d+),", header)}
+    rows = re.findall(r"^\| (From \d+%.*?) \|", (root / "docs/operations/sizing.md").read_text(),
+                      re.MULTILINE)
+    assert rows == [f"From {level['EVICTING']}%"] + [
+        f"From {level[name]}%, until below {level[name] - level['HYSTERESIS']}%"
+        for name in ("HIGH", "FULL")]

@@ -1,4 +1,10 @@
-"""The firing times of core/cron agree with those of cronsim, an independent implementation."""
+"""The firing times of core/cron agree with those of cronsim, an independent implementation.
+
+Fixed times always agree, but cronsim 2.9 treats no expression with seconds as one. Where other
+expressions differ, a scan of the local clock confirms Rukun's times: cronsim loses a time after a
+change by 30 minutes (Lord Howe) or at 2:45 (Chatham), or returns a midnight that the clock skips
+(Santiago).
+"""
 
 import collections
 import datetime as dt
@@ -32,7 +38,7 @@ ZONES = {
     "Africa/Casablanca": [2027, 2041],
     "Antarctica/Troll": [2027, 2041],  # by two hours
 }
-# cronsim has two errors with wildcard expressions; see docs/internals/integration-tests.md.
+# cronsim has two errors with wildcard expressions; see the docstring above.
 # test_firing_times_agree proves each one that it excuses, and excuses none in other zones.
 SKIPPED_MIDNIGHT, LOST_TIME = "returns a midnight that does not exist", "loses a time"
 ERRORS = {
