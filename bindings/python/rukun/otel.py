@@ -9,7 +9,7 @@ import importlib
 import time
 from typing import Any
 
-from . import __version__, errors, hooks, messages, tracing
+from . import __version__, errors, failures, hooks, messages, tracing
 from .hooks import CallInfo
 from .job import BaseJob
 
@@ -70,16 +70,28 @@ class _Span(tracing.Span):
         self._span.set_attribute("messaging.batch.message_count", len(ids))
         return ids
 
+    def fail(self, failure: tracing.Failure) -> None:
+        if isinstance(failure.reason, BaseException):
+            self._record(failure.reason)
+        else:
+            self._set_error(failure.method, failures.reason_of(str(failure.reason or "")))
+
+    def _set_error(self, kind: str, description: str | None) -> None:
+        self._span.set_attribute("error.type", kind)
+        self._span.set_status(trace.Status(trace.StatusCode.ERROR, description))
+
+    def _record(self, error: BaseException) -> None:
+        kind = type(error)
+        name = f"{kind.__module__}.{kind.__qualname__}".removeprefix("builtins.")
+        has_code = isinstance(error, errors.Error) and not isinstance(error, errors.JobTimeout)
+        self._span.record_exception(error)
+        self._set_error(getattr(error, "code") if has_code else name, kind.__name__)
+
     def end(self, error: BaseException | None) -> None:
         _is_sending.set(self._was_sending)
         context.detach(self._token)
         if isinstance(error, Exception):  # a cancellation or an exit is no failure
-            kind = type(error)
-            name = f"{kind.__module__}.{kind.__qualname__}".removeprefix("builtins.")
-            has_code = isinstance(error, errors.Error) and not isinstance(error, errors.JobTimeout)
-            self._span.set_attribute("error.type", getattr(error, "code") if has_code else name)
-            self._span.record_exception(error)
-            self._span.set_status(trace.Status(trace.StatusCode.ERROR, kind.__name__))
+            self._record(error)
         self._span.end()
 
 

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from .hooks import CallInfo
     from .job import BaseJob
+
+
+class Failure(NamedTuple):
+    """A handler has failed its job without raising an exception."""
+
+    method: str  # "nack" or "reject"
+    reason: str | BaseException | None
 
 
 class Span:
@@ -18,6 +25,9 @@ class Span:
 
     def sent_many(self, ids: list[str]) -> list[str]:
         return ids
+
+    def fail(self, failure: Failure) -> None:
+        pass
 
     def end(self, error: BaseException | None) -> None:
         pass

@@ -58,6 +58,26 @@ static int report(const struct cli *cli, const char *operation, const char *verb
     return EXIT_DONE;
 }
 
+/* Whether the node reports that the topic does not exist. */
+static bool is_missing(const struct cli *cli, const char *topic, rukun_error *err)
+{
+    json_decref(cli_ask_topic(cli, "queue.info", topic, err));
+    return err->code == RUKUN_ENOENT;
+}
+
+static bool is_unreachable(const rukun_error *err)
+{
+    return err->code == RUKUN_ECONNECT || err->code == RUKUN_EUNAVAILABLE;
+}
+
+static void warn_of_missing(const char *topic)
+{
+    fprintf(rk_stderr(),
+            "rukun: warning: topic %s did not exist; check its name with "
+            "rukun queue list\n",
+            topic);
+}
+
 /* A topic can be paused before its first publish, so a misspelled name is no error. */
 int cli_queue_pause(struct cli *cli)
 {
@@ -69,22 +89,33 @@ int cli_queue_pause(struct cli *cli)
     if (cli_client(cli, &code) == NULL) return code;
     rukun_error err;
     rukun_error_init(&err);
-    json_decref(cli_ask_topic(cli, "queue.info", selection.topic, &err));
-    if (err.code == RUKUN_ECONNECT || err.code == RUKUN_EUNAVAILABLE) return cli_fail(&err);
-    bool is_new = err.code == RUKUN_ENOENT;
+    bool is_new = is_missing(cli, selection.topic, &err);
+    if (is_unreachable(&err)) return cli_fail(&err);
     rukun_status status =
         selection.name != NULL
             ? rukun_selection_pause(cli->client, &selection, for_ms, &err)
             : rukun_queue_pause(cli->client, selection.topic, for_ms, &err);
     code = report(cli, "queue.pause", "Paused", &selection, status, &err);
-    if (code == EXIT_DONE && is_new)
-        fprintf(rk_stderr(),
-                "rukun: warning: topic %s did not exist; check its name with "
-                "rukun queue list\n",
-                selection.topic);
+    if (code == EXIT_DONE && is_new) warn_of_missing(selection.topic);
     return code;
 }
 
+/* Whether the node reports that the tenant or group has no pause. */
+static bool lacks_pause(const struct cli *cli, const rukun_selection *selection,
+                        rukun_error *err)
+{
+    struct cli_field fields[] = {{"topic", selection->topic, 0, false},
+                                 {kind_of(selection), selection->name, 0, false}};
+    char *request = cli_object(fields, 2);
+    json_t *page = request != NULL ? cli_ask(cli, "queue.controls", request, err) : NULL;
+    json_t *control = json_array_get(json_object_get(page, "controls"), 0);
+    bool lacks_it = page != NULL && !json_is_true(json_object_get(control, "paused"));
+    json_decref(page);
+    free(request);
+    return lacks_it;
+}
+
+/* A misspelled name would leave the right one paused, and the response does not show it. */
 int cli_queue_resume(struct cli *cli)
 {
     rukun_selection selection;
@@ -92,10 +123,18 @@ int cli_queue_resume(struct cli *cli)
     if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
     rukun_error err;
     rukun_error_init(&err);
+    bool was_running = selection.name != NULL && lacks_pause(cli, &selection, &err);
+    if (is_unreachable(&err)) return cli_fail(&err);
     rukun_status status = selection.name != NULL
                               ? rukun_selection_resume(cli->client, &selection, &err)
                               : rukun_queue_resume(cli->client, selection.topic, &err);
-    return report(cli, "queue.resume", "Resumed", &selection, status, &err);
+    code = report(cli, "queue.resume", "Resumed", &selection, status, &err);
+    if (code == EXIT_DONE && was_running)
+        fprintf(rk_stderr(),
+                "rukun: warning: %s %s was not paused; list the pauses with "
+                "rukun queue controls\n",
+                kind_of(&selection), selection.name);
+    return code;
 }
 
 int cli_queue_plan(struct cli *cli)
@@ -203,6 +242,8 @@ int cli_queue_remove(struct cli *cli)
         rukun_selection_remove(cli->client, &selection, &opts, &count, &err);
     progress_end();
     if (status == RUKUN_OK && cli->is_dead) cli_tell_dead_topic(cli);
+    if (status == RUKUN_OK && count == 0 && is_missing(cli, selection.topic, &err))
+        warn_of_missing(selection.topic);
     return report_count(cli, "queue.purge", count, status, &err);
 }
 

@@ -51,6 +51,24 @@ def test_listings_and_removals_pass_empty_pages(shell):
     assert shell.call("queue.drop", topic=topic)["count"] == 11_000
 
 
+def test_a_misspelled_name_gets_a_warning(shell):
+    topic = shell.name()
+
+    def warning(verb, *words):
+        done = shell.run("rukun", "queue", verb, topic, *words)
+        assert done.returncode == 0, done.stderr
+        return done.stderr
+
+    assert f"topic {topic} did not exist" in warning("remove", "--tenant", "acme")
+    queue(shell, "plan", topic, "planned", "--in-flight-max", "1")
+    assert warning("remove", "--tenant", "acme") == ""
+    assert "tenant planned was not paused" in warning("resume", "--tenant", "planned")
+    for kind in "tenant", "group":
+        queue(shell, "pause", topic, f"--{kind}", "a")
+        assert warning("resume", f"--{kind}", "a") == ""
+        assert f"{kind} a was not paused" in warning("resume", f"--{kind}", "a")
+
+
 def test_only_the_selected_dead_letters_are_redriven(shell):
     topic = shell.name()
     for tenant in "aaaab":

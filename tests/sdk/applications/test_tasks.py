@@ -108,6 +108,15 @@ def test_a_payload_that_would_not_arrive_equal_is_not_published(client, topic, k
         client.queue(topic).info()
 
 
+def test_an_expired_result_names_the_option_of_the_task(app, topic):
+    task = rukun.Task(topic, int)
+    app.handler(task)(lambda job: None)
+    ticket = task.publish(app.client, 1)
+    drain(app)
+    with pytest.raises(rukun.NotFound, match=r"has expired.*Task\(keep=\)"):
+        ticket.result()
+
+
 def test_unknown_fields_are_ignored_and_an_invalid_payload_uses_its_retries(app, task):
     calls = []
     app.handler(task, retries=1)(lambda job: calls.append(job.data) or Invoice(totalDue=0))

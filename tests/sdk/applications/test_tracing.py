@@ -126,6 +126,26 @@ def test_a_failure_is_an_error_and_a_snooze_is_none(app, topic, traces):
         (StatusCode.UNSET, None, 0), (StatusCode.ERROR, "KeyError", 1), (StatusCode.UNSET, None, 0)]
 
 
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_nack_and_a_reject_are_errors(app, topic, traces, is_async):
+    steps = [lambda job: job.nack(0, "no paper"), lambda job: job.nack(0, KeyError("a")),
+             lambda job: job.release(), lambda job: job.snooze(600), lambda job: job.reject()]
+
+    def handle(job):
+        steps.pop(0)(job)
+
+    async def handle_async(job):
+        await steps.pop(0)(job)
+
+    app.handler(f"{topic}/a")(handle_async if is_async else handle)
+    app.client.queue(f"{topic}/a").publish(None)
+    drain(app)
+    spans = sorted(traces.named("process a"), key=lambda span: span.start_time)
+    assert [(span.status.is_ok, span.attributes.get("error.type"), span.status.description)
+            for span in spans] == [(False, "nack", "no paper"), (False, "KeyError", "KeyError"),
+                                   (True, None, None), (True, None, None), (False, "reject", None)]
+
+
 def test_failed_calls_have_their_code_and_on_call_still_runs(connect, topic, traces):
     calls = []
     queue = connect(on_call=calls.append).queue(f"{topic}/a")

@@ -56,6 +56,28 @@ loop:spawn(all)
 loop:run()
 assert(table.concat(order, " ") == "a 1 2 a 1 2")
 
+local is_accepted, problem = pcall(queue.consume, queue, { max = 2 })
+assert(not is_accepted and problem:find("use take", 1, true), problem)
+
+-- A cancelled resignation keeps the leadership, or leaves it to the candidate.
+for steps = 0, 2 do
+    local election = client:election(name .. steps)
+    local leadership, successor, code = assert(election:campaign("a")), nil, nil
+    loop:spawn(function() successor = assert(election:campaign("b")) end)
+    repeat until #assert(client:call("lock.info", { resource = "election/" .. name .. steps }))
+        .waiters == 1
+    local resigning = loop:spawn(function() code = select(3, leadership:resign("b")) end)
+    assert(not resigning.is_done, "resign blocks")
+    while steps > 0 and leadership:state() ~= "released" do loop:step() end
+    if steps < 2 then resigning:cancel() end
+    while not resigning.is_done do loop:step() end
+    assert(code == (steps == 0 and "cancelled" or nil) or steps == 1 and code == "cancelled", code)
+    assert((leadership:check() == true) == (steps == 0))
+    leadership:release()
+    loop:run()
+    assert(election:leader() == "b" and successor:resign())
+end
+
 -- What a task raises goes to whoever runs the loop.
 local ok, message = pcall(function()
     loop:spawn(function()

@@ -177,7 +177,7 @@ def test_a_release_in_flight_ends_every_handle_of_the_grant(sdk: Sdk) -> None:
     release.result()
 
 
-@needs("elections", "concurrent_resign")
+@needs("elections")
 def test_a_transfer_in_flight_ends_the_leadership(sdk: Sdk) -> None:
     proxy, election, hold = sdk.proxy(), sdk.name("election"), HoldResponse()
     leader = Lock(sdk.connect(proxy).start("election.campaign", election=election, value="a"))

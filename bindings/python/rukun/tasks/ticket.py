@@ -38,7 +38,14 @@ class _Ticket(Generic[R]):
 
     def _wait(self, timeout: Duration | None) -> paging.Steps[JobStatus]:
         with waits.awaiting(self.id):
-            return self._status((yield from paging.wait(self.topic, self.id, timeout)))
+            try:
+                return self._status((yield from paging.wait(self.topic, self.id, timeout)))
+            except errors.NotFound as error:
+                # The node recommends queue.configure, which the task would overwrite.
+                error.args = (f"job {self.id} of {self.topic!r} has ended and its result has "
+                              "expired, or it never existed; Task(keep=) sets how long a result "
+                              "stays",)
+                raise
 
     def _result(self, timeout: Duration | None) -> paging.Steps[R]:
         status = yield from self._wait(timeout)

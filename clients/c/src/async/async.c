@@ -135,6 +135,27 @@ rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
                         err);
 }
 
+rukun_status rukun_election_resign_start(rukun_pending **out, rukun_lock *leadership,
+                                         const char *successor, rukun_completions *to,
+                                         void *context, rukun_error *err)
+{
+    if (successor == NULL || leadership == NULL)
+        return rukun_lock_release_start(out, leadership, to, context, err);
+    if (out != NULL) *out = NULL;
+    struct rukun_pending *pending = NULL;
+    enum rk_status status = rk_pending_new(&pending, leadership->client, to, context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    status = rk_resign_new(&pending->resign, leadership, successor, err);
+    if (status == RK_OK) status = rk_resign_call(&pending->call, pending->resign, err);
+    if (status != RK_OK) {
+        rk_pending_destroy(pending);
+        return (rukun_status)status;
+    }
+    if (out != NULL) *out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
 /* --- queues */
 
 rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client,

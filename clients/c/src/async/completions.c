@@ -253,7 +253,7 @@ void rukun_pending_cancel(rukun_pending *pending)
         rk_list_push_back(&queue->under_way, &pending->link);
     } else if (!pending->has_ended) {
         is_left = cancel(pending);
-    } else if (pending->extend.lock != NULL) {
+    } else if (pending->extend.lock != NULL || pending->resign != NULL) {
         pending->is_cancelled = true; /* no further request may follow */
     }
     pthread_mutex_unlock(&queue->lock);
@@ -278,6 +278,7 @@ void rk_pending_destroy(struct rukun_pending *pending)
     rukun_list_free(pending->list);
     if (pending->read != NULL) rk_near_release(pending->read->near);
     rk_free(pending->read);
+    rk_resign_free(pending->resign);
     rk_free(pending->ids);
     rk_free(pending->err);
     queue_release(pending->to);
@@ -300,11 +301,14 @@ void rukun_completions_free(rukun_completions *queue)
     rk_list_each_safe (at, &queue->under_way) {
         struct rukun_pending *pending = RK_CONTAINER(at, struct rukun_pending, link);
         pending->is_forgotten = true;
+        if (pending->resign != NULL) rk_resign_abandon(pending->resign);
         if (!cancel(pending)) continue;
         rk_list_remove(at);
         rk_list_push_back(&left, at);
     }
     rk_list_each_safe (at, &queue->ended) {
+        struct rukun_pending *pending = RK_CONTAINER(at, struct rukun_pending, link);
+        if (pending->resign != NULL) rk_resign_abandon(pending->resign);
         rk_list_remove(at);
         rk_list_push_back(&left, at);
     }
@@ -387,6 +391,8 @@ static void read_answer(struct rukun_pending *pending)
     if (is_cancel && status == RK_EGONE) status = RK_OK; /* as in rukun_queue_cancel */
     if (pending->extend.lock != NULL)
         status = rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
+    if (pending->resign != NULL)
+        status = rk_resign_finish(pending->resign, status, &reply, &err);
     if (rk_call_resume(pending->call)) {
         pending->call = NULL;
         rk_error_set_unknown(&err);
@@ -399,8 +405,10 @@ static void read_answer(struct rukun_pending *pending)
 }
 
 /* Submits another call for an operation that has ended. The queue stays locked, so that a
- * concurrent cancellation finds either the ended operation or the submitted call. */
-static enum rk_status resubmit(struct rukun_pending *pending, struct rk_call *call)
+ * concurrent cancellation finds either the ended operation or the submitted call. Takes the
+ * call, also after an error. */
+static enum rk_status resubmit(struct rukun_pending *pending, struct rk_call *call,
+                               rukun_error *err)
 {
     struct rukun_completions *queue = pending->to;
     call->done = call_done;
@@ -415,7 +423,11 @@ static enum rk_status resubmit(struct rukun_pending *pending, struct rk_call *ca
         rk_list_push_back(&queue->under_way, &pending->link);
     }
     pthread_mutex_unlock(&queue->lock);
-    return status;
+    if (status == RK_OK) return RK_OK;
+    rk_call_free(call);
+    return rk_error_set(err, status, "%s",
+                        status == RK_ECLOSED ? "client is closed"
+                                             : "cancelled by the caller");
 }
 
 /* Starts the next request of an upgrade. Returns false if the operation has ended. */
@@ -430,13 +442,31 @@ static bool continue_upgrade(struct rukun_pending *pending)
     struct rk_call *call = NULL;
     enum rk_status status = rk_extend_call(&call, &pending->extend, &err);
     if (status == RK_OK) {
-        status = resubmit(pending, call);
+        status = resubmit(pending, call, &err);
         if (status == RK_OK) return true;
-        rk_call_free(call);
-        (void)rk_error_set(&err, status, "%s",
-                           status == RK_ECLOSED ? "client is closed"
-                                                : "cancelled by the caller");
         if (pending->extend.is_upgraded) rk_error_set_unknown(&err);
+    }
+    fail(pending, status, &err);
+    return false;
+}
+
+/* Starts the release of a resignation. Returns false if the operation has ended. */
+static bool continue_resign(struct rukun_pending *pending)
+{
+    struct rk_resign *resign = pending->resign;
+    if (resign == NULL || resign->is_done) return false;
+    if (pending->status != RK_OK) { /* cancelled while the release continues */
+        rk_resign_abandon(resign);
+        return false;
+    }
+    rukun_error err;
+    rukun_error_init(&err);
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_resign_call(&call, resign, &err);
+    if (status == RK_OK) {
+        status = resubmit(pending, call, &err);
+        if (status == RK_OK) return true;
+        (void)rk_resign_finish(resign, status, NULL, &err);
     }
     fail(pending, status, &err);
     return false;
@@ -475,7 +505,7 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
 {
     if (queue == NULL || queue->process != rukun_process_id()) return NULL;
     struct rukun_pending *pending = take_ended(queue);
-    while (pending != NULL && continue_upgrade(pending))
+    while (pending != NULL && (continue_upgrade(pending) || continue_resign(pending)))
         pending = take_ended(queue);
     if (pending != NULL && pending->began_us != 0) {
         rukun_error err;

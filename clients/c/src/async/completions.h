@@ -7,6 +7,7 @@
 #include "cache/near.h"
 #include "jobs/jobs.h"
 #include "lock/extend.h"
+#include "lock/resign.h"
 #include "operation/named.h"
 #include "rukun/async.h"
 
@@ -43,6 +44,7 @@ struct rukun_pending {
     struct rk_acquire *acquire;
     struct rk_near_read *read; /* of a near cache; its key is behind it */
     struct rk_extend extend;   /* of an extension or upgrade; otherwise its lock is NULL */
+    struct rk_resign *resign;  /* owned; NULL except for a resignation with a successor */
     /* The end. */
     enum rk_status status;
     rukun_error *err; /* NULL where it went well, or without memory */

@@ -65,26 +65,24 @@ rukun_status rukun_election_campaign(rukun_lock **out, rukun_client *client,
     return rukun_lock_acquire(out, client, candidate.resource, &candidate.opts, err);
 }
 
-/* Of "id.number=value". */
-static struct rk_slice value_of(struct rk_slice owner)
+struct rk_slice rk_election_value(struct rk_slice owner)
 {
     const uint8_t *sign = owner.size != 0 ? memchr(owner.data, '=', owner.size) : NULL;
     if (sign == NULL) return RK_SLICE_EMPTY;
     return rk_slice_of(sign + 1, owner.size - (size_t)(sign + 1 - owner.data));
 }
 
-/* On RK_OK free the call after the reply was used. */
-static enum rk_status look(struct rk_call **call, rukun_client *client, const char *name,
-                           struct rk_arena *arena, struct rk_reply *reply, rukun_error *err)
+enum rk_status rk_election_info_call(struct rk_call **out, rukun_client *client,
+                                     const char *resource, rukun_error *err)
 {
     struct rk_request request;
     memset(&request, 0, sizeof(request));
     request.op = RK_OP_LOCK_INFO;
-    request.resource = rk_slice_of_string(name);
+    request.resource = rk_slice_of_string(resource);
     RK_SET(&request, RESOURCE);
     request.consistency = RK_CONSISTENCY_LINEARIZABLE;
     request.forward = true;
-    return rk_call_run(call, client, &request, 0, arena, reply, err);
+    return rk_call_new(out, client, &request, 0, err);
 }
 
 static enum rk_status leader_of(rukun_client *client, const char *name, char *leader,
@@ -96,13 +94,15 @@ static enum rk_status leader_of(rukun_client *client, const char *name, char *le
     rk_arena_init(&arena);
     *fence = 0;
     if (leader != NULL) leader[0] = '\0';
-    enum rk_status status = look(&call, client, name, &arena, &reply, err);
+    enum rk_status status = rk_election_info_call(&call, client, name, err);
+    if (status == RK_OK) status = rk_call_wait(call, &arena, &reply, err);
+    if (status != RK_OK) call = NULL;
     if (status == RK_OK && reply.holder_count == 0)
         status = rk_error_set(err, RK_ENOENT, "election %.128s has no leader",
                               name + strlen(PREFIX));
     if (status == RK_OK) {
         *fence = reply.holders[0].fence;
-        struct rk_slice value = value_of(reply.holders[0].owner);
+        struct rk_slice value = rk_election_value(reply.holders[0].owner);
         if (leader != NULL && value.size < RUKUN_LEADER_SIZE)
             (void)snprintf(leader, RUKUN_LEADER_SIZE, "%.*s", (int)value.size,
                            (const char *)value.data);
@@ -187,26 +187,4 @@ rukun_status rukun_election_observe_with_vacancies(rukun_client *client,
                                                    uint64_t *fence, rukun_error *err)
 {
     return observe(client, election, after, wait_ms, true, leader, fence, err);
-}
-
-rukun_status rukun_election_resign(rukun_lock *leadership, const char *to, rukun_error *err)
-{
-    if (to == NULL || leadership == NULL) return rukun_lock_release(leadership, err);
-    struct rk_arena arena;
-    struct rk_reply reply;
-    struct rk_call *call = NULL;
-    rk_arena_init(&arena);
-    enum rk_status status = (enum rk_status)rukun_lock_check(leadership, err);
-    if (status == RK_OK)
-        status = look(&call, leadership->client, leadership->resource, &arena, &reply, err);
-    struct rk_slice heir = RK_SLICE_EMPTY;
-    for (uint32_t i = 0; status == RK_OK && i < reply.waiter_count && heir.size == 0; i++)
-        if (rk_slice_is_equal(value_of(reply.waiters[i].owner), rk_slice_of_string(to)))
-            heir = reply.waiters[i].owner;
-    if (status == RK_OK && heir.size == 0)
-        status = rk_error_set(err, RK_ENOENT, "no candidate has the value %.128s", to);
-    if (status == RK_OK) status = rk_lock_hand_over(leadership, heir, err);
-    rk_call_free(call);
-    rk_arena_fini(&arena);
-    return (rukun_status)status;
 }

@@ -373,31 +373,30 @@ static enum rk_status mark_released(struct rukun_lock *lock, rukun_error *err)
                         lock->resource);
 }
 
-enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
-                                 rukun_error *err)
+enum rk_status rk_transfer_call(struct rk_call **out, struct rukun_lock *lock,
+                                struct rk_slice to, rukun_error *err)
 {
-    struct rukun_client *client = lock->client;
     /* The successor may hold the lock as soon as the request is sent. */
     enum rk_status status = mark_released(lock, err);
     if (status != RK_OK) return status;
     struct rk_request request = give_back(lock);
     request.to = to;
     RK_SET(&request, TO);
-    rukun_error own;
-    rukun_error_init(&own);
-    struct rk_call *call = NULL;
-    status = release_call_new(&call, lock, &request, &own);
-    int state = rk_cancel_disable(); /* what follows must run */
-    if (status == RK_OK) status = rk_call_wait_status(call, &own);
-    rk_cancel_restore(state);
+    status = release_call_new(out, lock, &request, err);
+    if (status != RK_OK) rk_transfer_end(lock, status, false);
+    return status;
+}
+
+void rk_transfer_end(struct rukun_lock *lock, enum rk_status status, bool is_unknown)
+{
+    struct rukun_client *client = lock->client;
     if (status == RK_OK) {
         hold_end(lock);
-        return RK_OK;
+        return;
     }
-    rk_error_copy(err, &own);
-    bool is_unknown = own.outcome == RUKUN_OUTCOME_UNKNOWN;
     /* If the request never arrived, the session would keep a lock that nobody uses. */
-    request = give_back(lock);
+    struct rk_request request = give_back(lock);
+    struct rk_call *call = NULL;
     if (is_unknown && release_call_new(&call, lock, &request, NULL) == RK_OK)
         rk_call_start_persistent(call, rk_lock_released, NULL);
     pthread_mutex_lock(&client->lock);
@@ -406,7 +405,6 @@ enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
     atomic_store(&lock->is_released, false);
     rk_client_wake(client);
     pthread_mutex_unlock(&client->lock);
-    return status;
 }
 
 enum rk_status rk_release_call(struct rk_call **out, struct rukun_lock *lock,

@@ -79,10 +79,12 @@ void rk_lock_hold(struct rukun_lock *lock, const rukun_lock_opts *opts, uint64_t
                   uint64_t end_max_ms);
 struct rk_request rk_lock_release_request(const char *resource, const char *owner,
                                           const char *session, uint64_t fence);
-/* Gives it back to the waiter with that owner. An error with the outcome
- * not_done leaves it held; after any other error it is lost. */
-enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
-                                 rukun_error *err);
+/* A release to the waiter with the owner name `to`. The handle counts as released until
+ * rk_transfer_end gets the call's result. */
+enum rk_status rk_transfer_call(struct rk_call **out, struct rukun_lock *lock,
+                                struct rk_slice to, rukun_error *err);
+/* After an error, the lock is held again, or lost if the outcome is unknown. */
+void rk_transfer_end(struct rukun_lock *lock, enum rk_status status, bool is_unknown);
 /* The end of a release in the background. */
 void rk_lock_released(struct rk_call *call, void *context);
 
@@ -104,6 +106,11 @@ struct rk_candidate {
 enum rk_status rk_candidate_init(struct rk_candidate *out, struct rukun_client *client,
                                  const char *election, const char *value,
                                  const rukun_lock_opts *opts, rukun_error *err);
+/* The candidate's value in an owner name, which is "id.number=value". */
+struct rk_slice rk_election_value(struct rk_slice owner);
+/* A call that reads the leader and the candidates from the election's lock. */
+enum rk_status rk_election_info_call(struct rk_call **out, rukun_client *client,
+                                     const char *resource, rukun_error *err);
 
 /* lost.c */
 /* It is granted: on_lost is called once, unless it is forgotten before. */

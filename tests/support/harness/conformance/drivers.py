@@ -34,7 +34,7 @@ EXTENSIONS = frozenset("""
 CAPABILITIES = EXTENSIONS | frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel
     cancel_outcome loss_notification shared upgrade semaphores multi_locks reentrant max_hold
-    elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
+    elections observe publish_many consume keepalive worker worker_concurrency
     job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
     duplicates stop_notice cancel_events jobsets worker_slots wait_for suspect_probe
     skipping_middleware

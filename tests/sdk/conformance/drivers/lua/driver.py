@@ -7,13 +7,12 @@ from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {
-    "fill_timeout": "a cached function has no option timeout",
-    "consume_batches": "the loop takes one job at a time",
+    "fill_timeout": "a function in the caller's thread cannot be cancelled",
+    "consume_batches": "the loop sees no break, so it could not requeue the rest of a batch",
     "uint64": "Lua integers are signed",
     "worker_concurrency": "Lua has no threads, so queue:run handles one job at a time",
     "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",
     "stop_notice": "only SIGTERM stops queue:run from outside, and the driver shares its process",
-    "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
 OFFERS = {"memoize", "main_thread", "declarations"}
 
