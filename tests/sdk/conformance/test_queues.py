@@ -98,7 +98,7 @@ def test_several_topics_in_strict_order(sdk: Sdk) -> None:
         job.do("job.ack")
 
 
-@needs("consume")
+@needs("consume", "consume_batches")
 def test_leaving_a_loop_requeues_the_rest_of_its_batch(sdk: Sdk) -> None:
     client, topic = sdk.connect(), sdk.name("topic")
     sdk.admin("queue.configure", topic=topic, visibility_ms=LONG_MS)
