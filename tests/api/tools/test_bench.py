@@ -48,6 +48,12 @@ def test_a_typed_job_is_compared_with_an_untyped_one() -> None:
     assert re.search(r"\| dataclass \| [1-9][0-9,]+ \| [0-9.]+ of untyped", text), text
 
 
+@pytest.mark.slow
+def test_interfaces_are_compared_with_their_alternatives() -> None:
+    text = bench("interfaces", "--rounds", "1")
+    assert len(re.findall(r"^\| `\w+` .* ms \| \*\*[0-9.]+\*\*", text, re.MULTILINE)) == 8, text
+
+
 def test_rivals_compare_what_is_installed(tmp_path: pathlib.Path) -> None:
     assert (BUILD / "tests" / "bench" / "rival" / "bench_rival").exists()
     text = bench("rivals", "--works", "queue", "--systems", "three,secure,redis,wait",
