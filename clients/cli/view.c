@@ -277,9 +277,9 @@ static bool has_column(const struct view_field *field, const json_t *objects)
         const json_t *object = json_array_get(objects, i);
         if (field->kind == CELL_ALARM && json_is_false(json_object_get(object, field->key)))
             continue;
+        if (json_object_get(object, field->key) != NULL) return true;
         char *text = field_text(field, object);
-        is_found = json_object_get(object, field->key) != NULL ||
-                   (text != NULL && strcmp(text, "-") != 0);
+        is_found = text != NULL && strcmp(text, "-") != 0;
         free(text);
     }
     return is_found;

@@ -7,7 +7,7 @@
 
 #include "cli/terminal/screen.h"
 
-enum { TEXT_SIZE = 48 };
+enum { TEXT_SIZE = 48, PREVIEW_SIZE = 8192 /* more than fits a line of a terminal */ };
 
 /* jansson rounds numbers, so they pass through it as strings that start with MARK. */
 #define MARK "\\u0001"
@@ -19,6 +19,12 @@ json_t *cell_load(struct rk_slice json)
     rk_buf_init(&text);
     bool is_string = false, is_word = false;
     for (size_t i = 0; i < json.size; i++) {
+        if (is_string) {
+            size_t from = i;
+            while (i + 1 < json.size && json.data[i] != '"' && json.data[i] != '\\')
+                i++;
+            rk_buf_append(&text, json.data + from, i - from);
+        }
         uint8_t byte = json.data[i];
         bool was_word = is_word;
         is_word = !is_string &&
@@ -44,9 +50,29 @@ json_t *cell_load(struct rk_slice json)
     return value;
 }
 
-static char *json_text(const json_t *value)
+static int append_to_preview(const char *bytes, size_t size, void *context)
 {
-    char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+    struct rk_buf *text = context;
+    size_t space = PREVIEW_SIZE - text->size;
+    rk_buf_append(text, bytes, size < space ? size : space);
+    return size < space ? 0 : -1;
+}
+
+/* The start of the value's JSON. */
+static char *dump_preview(const json_t *value)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    (void)json_dump_callback(value, append_to_preview, &text,
+                             JSON_ENCODE_ANY | JSON_COMPACT);
+    char *copy = text.size == 0 ? NULL : strndup((const char *)text.data, text.size);
+    rk_buf_fini(&text);
+    return copy;
+}
+
+/* Removes the marks of numbers from JSON text, in place. */
+static char *without_marks(char *text)
+{
     const char *from = text;
     char *to = text;
     bool is_number = false;
@@ -159,6 +185,8 @@ char *cell_text(const json_t *value, enum cell_kind kind)
         return strdup(formatted[0] != '\0' ? formatted : string + 1);
     }
     if (kind == CELL_LIST && json_is_array(value)) return list_text(value);
-    if (string == NULL || kind == CELL_PREVIEW) return json_text(value);
+    if (kind == CELL_PREVIEW) return without_marks(dump_preview(value));
+    if (string == NULL)
+        return without_marks(json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT));
     return strdup(string[0] != '\0' || kind == CELL_EXACT ? string : "-");
 }
