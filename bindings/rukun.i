@@ -97,7 +97,14 @@ struct rukun_completions {};
 %include "lua/hooks.i"
 %include "lua/async.i"
 %include "lua/values.i"
+%include "lua/json_writer.i"
 #endif
+
+/* The bindings divide a large batch themselves, so that `ids` has at most 1000 items. */
+%apply (const rukun_follow_up *follow_ups, size_t count) {
+    (const rukun_follow_up *messages, size_t count)
+};
+%typemap(in, numinputs=0) int atomic "$1 = 1;";
 
 %inline %{
 /* Identifies the client in the reports of its calls. */

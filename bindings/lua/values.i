@@ -1,4 +1,4 @@
-/* values.i - builds Lua values from msgpack and JSON, and JSON from Lua values.
+/* values.i - builds Lua values from msgpack and JSON.
  *
  * Each function takes json.null and the metatable of arrays as its arguments 2 and 3. */
 
@@ -172,86 +172,6 @@ static int json_read(lua_State *L)
     return failed != 0 ? lua_error(L) : 1;
 }
 
-/* Which precisions the floats of a value need. Jansson prints all with the same one. */
-struct precisions {
-    bool has_15, has_17;
-};
-
-static json_t *json_of(lua_State *L, int depth, struct precisions *digits);
-
-static json_t *json_of_number(lua_State *L, struct precisions *digits)
-{
-    double real = lua_tonumber(L, -1);
-    char text[32];
-#if LUA_VERSION_NUM >= 503
-    if (lua_isinteger(L, -1)) return json_integer(lua_tointeger(L, -1));
-#else
-    if (real == floor(real)) return fabs(real) < 1e15 ? json_integer((json_int_t)real) : NULL;
-#endif
-    (void)snprintf(text, sizeof(text), "%.15g", real);
-    *(strtod(text, NULL) == real ? &digits->has_15 : &digits->has_17) = true;
-    return digits->has_15 && digits->has_17 ? NULL : json_real(real);
-}
-
-static json_t *json_of_table(lua_State *L, int depth, struct precisions *digits)
-{
-    size_t length = length_of(L, -1), count = 0;
-    bool is_array = length != 0;
-    if (depth >= UNPACK_DEPTH_MAX || !lua_checkstack(L, 4)) return NULL;
-    if (lua_getmetatable(L, -1)) {
-        is_array = lua_rawequal(L, -1, ARRAY_MARK_AT);
-        lua_pop(L, 1);
-        if (!is_array) return NULL;
-    }
-    json_t *json = is_array ? json_array() : json_object();
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        size_t size = 0;
-        const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tolstring(L, -2, &size) : NULL;
-        bool is_next = lua_type(L, -2) == LUA_TNUMBER && lua_tonumber(L, -2) == (lua_Number)++count;
-        if (is_array ? is_next && json_array_append_new(json, json_of(L, depth + 1, digits)) == 0
-                     : key != NULL && strlen(key) == size &&
-                           json_object_set_new(json, key, json_of(L, depth + 1, digits)) == 0)
-            continue;
-        lua_pop(L, 2);
-        json_decref(json);
-        return NULL;
-    }
-    return json;
-}
-
-/* The value at the top of the stack. It raises no Lua error, so nothing can leak. */
-static json_t *json_of(lua_State *L, int depth, struct precisions *digits)
-{
-    size_t size = 0;
-    if (lua_rawequal(L, -1, NULL_AT)) return json_null();
-    switch (lua_type(L, -1)) {
-    case LUA_TBOOLEAN: return json_boolean(lua_toboolean(L, -1));
-    case LUA_TNUMBER: return json_of_number(L, digits);
-    case LUA_TTABLE: return json_of_table(L, depth, digits);
-    case LUA_TSTRING: {
-        const char *text = lua_tolstring(L, -1, &size);
-        return json_stringn(text, size);
-    }
-    default: return NULL;
-    }
-}
-
-/* json_write(value, null, mark) -> text, or nil if rukun.json must write or reject the value */
-static int json_write(lua_State *L)
-{
-    struct precisions digits = {false, false};
-    luaL_checktype(L, ARRAY_MARK_AT, LUA_TTABLE);
-    lua_pushvalue(L, 1);
-    json_t *json = json_of(L, 0, &digits);
-    char *text = json_dumps(json, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS |
-                                      JSON_REAL_PRECISION(digits.has_17 ? 17 : 15));
-    json_decref(json);
-    if (text == NULL) return 0;
-    lua_pushstring(L, text);
-    free(text);
-    return 1;
-}
-
 /* librukun rejects the NULL that stands for an invalid key. The texts are borrowed from the
  * table, and the memory is the stack's. */
 static const char *const *keys_take(lua_State *L, int index, size_t *count)
@@ -287,7 +207,6 @@ static int values_item(lua_State *L)
 
 %native(values_item) int values_item(lua_State *L);
 %native(unpack) int unpack(lua_State *L);
-%native(json_write) int json_write(lua_State *L);
 %native(json_read) int json_read(lua_State *L);
 
 %typemap(in, checkfn="SWIG_lua_any") (const char *const *keys, size_t count) %{

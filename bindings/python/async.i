@@ -23,6 +23,7 @@ OUT(rukun_completions)
 %nothread rukun_lock_upgrade_start;
 %nothread rukun_queue_publish_start;
 %nothread rukun_queue_publish_many_start;
+%nothread rukun_queue_publish_messages_start;
 %nothread rukun_queue_consume_start;
 %nothread rukun_queue_ack_start;
 %nothread rukun_queue_ack_batched_start;

@@ -1,5 +1,6 @@
 -- Publishes messages that have their own options, or that take several requests.
 
+local core = require "rukun.calls"
 local json = require "rukun.json"
 local shared = require "rukun.jobs"
 local values = require "rukun.values"
@@ -12,7 +13,40 @@ local batches = {}
 local message_known = values.set("fence", "fence_name")
 for name in pairs(shared.follow_up_known) do message_known[name] = true end
 
--- Encodes every message before the first request. Returns the requests.
+--- The options of a message as librukun takes them.
+function batches.publish_options(given)
+    return {
+        publish_id = given.id,
+        group = given.group,
+        tenant = given.tenant,
+        jobset = given.jobset,
+        delay_ms = values.milliseconds(given.delay, "delay", 2),
+        priority = given.priority,
+        ttl_ms = values.milliseconds(given.ttl, "ttl", 2),
+        headers = shared.carried(given.headers),
+        unique = given.unique,
+        unique_scope = given.unique_until,
+        replace = given.replace,
+        delay_max_ms = values.milliseconds(given.delay_max, "delay_max", 2),
+        deliver_at_ms = values.moment(given.deliver_at, "deliver_at", 2),
+        fence = given.fence,
+        fence_name = given.fence_name,
+    }
+end
+
+-- Roughly the size of a message in a request.
+local function size_of(line)
+    local size = #line[2][1]
+    for _, option in pairs(line[3]) do
+        if type(option) == "string" then size = size + #option end
+    end
+    for name, value in pairs(type(line[3].headers) == "table" and line[3].headers or {}) do
+        size = size + #tostring(name) + #tostring(value)
+    end
+    return size
+end
+
+-- Encodes every message before the first request. Returns the messages of each request.
 local function requests_of(queue, messages, is_atomic)
     local requests, request, size = {}, nil, 0
     for i, message in ipairs(messages) do
@@ -20,23 +54,21 @@ local function requests_of(queue, messages, is_atomic)
             error(string.format("messages[%d] is for topic %s; publish it separately", i,
                                 tostring(message.topic)), 3)
         end
-        local line = values.put_payload(shared.message_fields(nil, message), message.data,
-                                        message.raw)
         for _, name in ipairs(SHARED) do
             if message[name] ~= messages[1][name] then
                 error(string.format("messages[%d]: all messages of a call need the same %s", i,
                                     name), 3)
             end
-            line[name] = nil
         end
-        local line_size = #assert(json.encode(line))
+        local line = { queue.topic, values.encode(message.data, message.raw),
+                       batches.publish_options(message) }
+        local line_size = is_atomic and 0 or size_of(line)
         if not request or not is_atomic and
-            (#request.messages == BATCH_MAX or size + line_size > BATCH_BYTES) then
-            request, size = { topic = queue.topic, messages = {} }, 0
-            for _, name in ipairs(SHARED) do request[name] = message[name] end
+            (#request == BATCH_MAX or size + line_size > BATCH_BYTES) then
+            request, size = {}, 0
             requests[#requests + 1] = request
         end
-        request.messages[#request.messages + 1], size = line, size + line_size
+        request[#request + 1], size = line, size + line_size
     end
     return requests
 end
@@ -44,12 +76,13 @@ end
 local function send(queue, requests)
     local ids = json.array()
     for _, request in ipairs(requests) do
-        local response, message, code, details = queue.client:call("queue.publish", request)
-        if not response then
+        local stored, message, code, details =
+            core.queue_publish_messages(queue.client.handle, queue.topic, request)
+        if not stored then
             if ids[1] and details then details.outcome = "unknown" end
             return nil, message, code, details
         end
-        for _, id in ipairs(response.ids) do ids[#ids + 1] = id end
+        for _, id in ipairs(stored) do ids[#ids + 1] = id end
     end
     return ids
 end

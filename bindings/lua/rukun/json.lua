@@ -169,8 +169,16 @@ local function guarded(run, ...)
     error(result, 0)
 end
 
+local write_natively
+
+--- For rukun.values: write(value, null, array_mark) returns the text of json.encode, or nil to leave
+--- the value to this module.
+function json.use_writer(write) write_natively = write end
+
 --- quote: an optional function that returns the JSON of a string, or nil to leave it to this module.
 function json.encode(value, quote)
+    local text = write_natively and write_natively(value, json.null, array_mark)
+    if text then return text end
     return guarded(function()
         local out = { quote = type(quote) == "function" and quote or nil }
         encode_value(value, out, 0)

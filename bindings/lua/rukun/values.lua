@@ -8,6 +8,8 @@ local values = setmetatable({}, { __index = require "rukun.options" })
 
 local array_mark = getmetatable(json.array())
 
+json.use_writer(core.json_write)
+
 --- {data, encoding} as the core wants it: JSON, or with `raw` a string as it is.
 function values.encode(value, raw)
     if raw then
@@ -16,8 +18,7 @@ function values.encode(value, raw)
         end
         return { value, core.RAW }
     end
-    local text, message = core.json_write(value, json.null, array_mark), nil
-    if not text then text, message = json.encode(value) end
+    local text, message = json.encode(value)
     if not text then error(message, 3) end
     return { text, core.JSON }
 end

@@ -26,6 +26,7 @@ _STARTED: dict[str, Callable[[Any], Any]] = {
     "lock_acquire": lambda lock: lock, "lock_acquire_many": lambda lock: lock,
     "lock_release": _nothing,
     "queue_publish": lambda ids: ids[0], "queue_publish_many": lambda ids: ids,
+    "queue_publish_messages": lambda ids: ids,
     "queue_publish_detailed": lambda outcome: outcome,
     "queue_consume": lambda deliveries: deliveries,
     "queue_ack": _nothing, "queue_ack_publish": _nothing,

@@ -28,6 +28,11 @@ def carry(inject: Callable[[dict[str, str]], Any]) -> None:
     _carriers.append(inject)
 
 
+def has_carriers() -> bool:
+    """Without any, a message that is given no options has none."""
+    return bool(_carriers)
+
+
 def _with_carried(own: Mapping[str, str], carried: dict[str, str]) -> dict[str, str]:
     """Leaves out what does not fit. A caller's baggage must not make a publish fail."""
     fitting = [(name, value) for name, value in carried.items()

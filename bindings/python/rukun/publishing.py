@@ -1,19 +1,20 @@
-"""The requests of one `publish_many`, shared by both clients. See `rukun.paging`."""
+"""The requests of one `publish_many`, shared by both clients."""
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from . import errors, values
-from .messages import Message, payload_of, request_fields
-from .paging import Steps
+from .messages import Message
 from .serializers import Codec
+
+#: A message as librukun takes it: topic, (bytes, encoding) and options.
+Line = tuple[str, tuple[bytes, int], dict[str, Any]]
 
 _BATCH_MAX = 1000
 _BATCH_BYTES = 512 << 10
-#: These apply to a whole request.
-_SHARED = ("fence", "fence_name", "jobset")
 
 
 class Batch:
@@ -35,66 +36,59 @@ class Batch:
         if is_atomic and len(items) > _BATCH_MAX:
             raise errors.OutOfBounds(f"messages: got {len(items)}, and an atomic batch has at most "
                                      f"{_BATCH_MAX}; pass atomic=False")
-        self._is_atomic = is_atomic
-        #: Those of librukun's call, if the messages share their options and one request.
-        self.arguments: tuple[Any, ...] | None = None
+        #: Of the messages that are stored.
+        self.ids: list[str] = []
+        #: The function of librukun, and its arguments after the client for each request.
+        self.function = "queue_publish_many"
+        self.requests: list[tuple[Any, ...]]
         if is_atomic and ids is None and not any(isinstance(item, Message) for item in items):
-            self.arguments = topic, [codec.encode(item) for item in items], options
+            self.requests = [(topic, [codec.encode(item) for item in items], options)]
             return
-        self._topic = topic
-        self._shared = {name: options.pop(name) for name in _SHARED if name in options}
-        self._adopt_jobset(items)
         publish_ids = _publish_ids(options.pop("publish_id", None), ids, len(items))
-        self._lines = [self._line(codec, item, options, publish_id)
-                       for item, publish_id in zip(items, publish_ids)]
-
-    def _adopt_jobset(self, items: list[Any]) -> None:
-        default = self._shared.get("jobset")
-        names = {item._options.get("jobset", default) if isinstance(item, Message) else default
-                 for item in items}
-        if len(names) > 1:
+        lines = [_line(codec, topic, item, options, publish_id)
+                 for item, publish_id in zip(items, publish_ids)]
+        if len({own.get("jobset") for _, _, own in lines}) > 1:
             raise ValueError("publish_many: all messages of a call need the same jobset")
-        self._shared |= values.options(jobset=next(iter(names), None))
+        self.function = "queue_publish_messages"
+        self.requests = [(topic, chunk) for chunk in ([lines] if is_atomic else _chunks(lines))]
 
-    def _line(self, codec: Codec, item: Any, options: dict[str, Any],
-              publish_id: str | None) -> tuple[dict[str, Any], int]:
-        """An item of the request's `messages`, and roughly its size."""
-        options = options | values.options(publish_id=publish_id)
-        if isinstance(item, Message):
-            if item.topic != self._topic:
-                raise ValueError(f"publish_many: a message is for topic {item.topic!r}, and the "
-                                 f"queue is {self._topic!r}; publish it separately")
-            headers = options.get("headers", {}) | item._options.get("headers", {})
-            options |= item._options | values.options(headers=headers or None)
-            options.pop("jobset", None)
-            item = item.data
-        data, encoding = codec.encode(item)
-        return request_fields(options) | payload_of(data, encoding), len(data) + len(str(options))
-
-    def _chunks(self) -> Iterator[list[dict[str, Any]]]:
-        chunk: list[dict[str, Any]] = []
-        size = 0
-        for line, line_size in self._lines:
-            if chunk and not self._is_atomic and (
-                    len(chunk) == _BATCH_MAX or size + line_size > _BATCH_BYTES):
-                yield chunk
-                chunk, size = [], 0
-            chunk.append(line)
-            size += line_size
-        if chunk or self._is_atomic:
-            yield chunk
-
-    def send(self) -> Steps[list[str]]:
-        ids: list[str] = []
+    @contextlib.contextmanager
+    def sending(self) -> Iterator[None]:
+        """Surrounds the requests, whose results the caller adds to `ids`."""
         try:
-            for chunk in self._chunks():
-                fields = {"topic": self._topic, "messages": chunk, **self._shared}
-                ids += (yield "queue.publish", fields)["ids"]
+            yield
         except errors.Error as error:
-            if ids:
+            if self.ids:
                 error.outcome = "unknown"
             raise
-        return ids
+
+
+def _line(codec: Codec, topic: str, item: Any, options: dict[str, Any],
+          publish_id: str | None) -> Line:
+    if publish_id is not None:
+        options = {**options, "publish_id": publish_id}
+    if isinstance(item, Message):
+        if item.topic != topic:
+            raise ValueError(f"publish_many: a message is for topic {item.topic!r}, and the "
+                             f"queue is {topic!r}; publish it separately")
+        headers = options.get("headers")
+        options = options | item._options
+        if headers:
+            options["headers"] = headers | options["headers"]
+        item = item.data
+    return topic, codec.encode(item), options
+
+
+def _chunks(lines: list[Line]) -> Iterator[list[Line]]:
+    first = size = 0
+    for at, (_, (data, _), options) in enumerate(lines):
+        line_size = len(data) + len(str(options))
+        if at > first and (at - first == _BATCH_MAX or size + line_size > _BATCH_BYTES):
+            yield lines[first:at]
+            first, size = at, 0
+        size += line_size
+    if lines:
+        yield lines[first:]
 
 
 def _publish_ids(id: str | None, ids: Iterable[str] | None, count: int) -> list[str | None]:

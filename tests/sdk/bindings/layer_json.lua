@@ -4,6 +4,9 @@ local json = require "rukun.json"
 local msgpack = require "rukun.msgpack"
 local values = require "rukun.values"
 
+local write_in_c = require("rukun._rukun").json_write
+json.use_writer(nil) -- so that json.encode below is the encoder in Lua
+
 local count = 0
 
 local function same(left, right)
@@ -25,6 +28,10 @@ local function check(condition, what)
     if not condition then error("failed: " .. what, 2) end
 end
 
+local function encode_in_c(value)
+    return write_in_c(value, json.null, getmetatable(json.array()))
+end
+
 -- What is written, and comes back as it was.
 local array = json.array
 local written = {
@@ -43,16 +50,39 @@ for _, pair in ipairs(written) do
           ", not " .. text)
     check(same(json.decode(text), value), "decode of " .. text)
     check(same(values.from_json(text), value), "decode in C of " .. text)
-    check(same(json.decode(values.encode(value)[1]), value), "encode in C of " .. text)
+    check(encode_in_c(value) == text, "encode in C of " .. text)
 end
 for _, float in ipairs { 0.1 + 0.2, 1 / 3, 5e-324, 1.7976931348623157e308, 123456789.123456789 } do
     check(json.decode(json.encode(float)) == float, "a float comes back exactly")
-    check(same(json.decode(values.encode({ 0.5, float })[1]), array { 0.5, float }), "also from C")
 end
-check(values.encode({ 19.99, 1 / 3 })[1] == "[19.99,0.33333333333333331]", "floats are independent")
+
+-- Cache keys and the checksums of job sets depend on the text, so both encoders must agree.
+math.randomseed(1)
+local function random_text()
+    local characters = {}
+    for i = 1, math.random(0, 5) do
+        characters[i] = utf8.char(math.random(0, ({ 127, 127, 0xd7ff })[math.random(3)]))
+    end
+    return table.concat(characters)
+end
+local function random_value(depth)
+    local kind, items = math.random(depth < 4 and 8 or 5), {}
+    if kind == 1 then return math.random(0) >> math.random(0, 63) end
+    if kind == 2 then return math.random(-99999, 99999) / 10 ^ math.random(-8, 12) end
+    if kind == 3 then return (math.random() - 0.5) * 10 ^ math.random(-20, 20) end
+    if kind == 4 then return random_text() end
+    if kind == 5 then return ({ true, false, json.null, array {}, {}, -0.0 })[math.random(6)] end
+    for i = math.random(9), 1, -1 do items[kind == 6 and i or random_text()] = random_value(depth + 1) end
+    return kind == 8 and setmetatable(items, { __index = string }) or items
+end
+for _ = 1, 2000 do
+    local value = random_value(0)
+    check(encode_in_c(value) == json.encode(value), "the text in C of " .. json.encode(value))
+end
+check(not encode_in_c(setmetatable({ a = 1 }, { __pairs = print })), "__pairs is left to Lua")
 check(json.encode({ 1, 2, 3 }) == "[1,2,3]", "a sequence is an array")
 check(json.encode({ b = 1, a = 2 }) == '{"a":2,"b":1}', "one text for one value")
-check(values.encode({ b = 0.1, ["a\0"] = 2 })[1] == '{"a\\u0000":2,"b":0.1}', "a NUL in a key")
+check(encode_in_c({ b = 0.1, ["a\0"] = 2 }) == '{"a\\u0000":2,"b":0.1}', "a NUL in a key")
 check(json.encode(json.decode "[]") == "[]", "an empty array stays one")
 check(json.decode('"\127"') == "\127", "DEL is no control character to JSON")
 
@@ -84,11 +114,12 @@ local looped = {}
 looped[1] = looped
 for _, value in ipairs {
     0 / 0, math.huge, -math.huge, print, "\xff", "\xed\xa0\x80", { [1.5] = 1 }, { [0] = 1 },
-    { 1, 2, [4] = 4 }, { 1, a = 2 }, { [true] = 1 }, looped, { a = print },
+    { 1, 2, [4] = 4 }, { 1, nil, 3, a = 2 }, { ["\xff"] = 1 },
+    { 1, a = 2 }, { [true] = 1 }, looped, { a = print },
 } do
     local text, message = json.encode(value)
     check(text == nil and message:find("^json: ") ~= nil, "refused: " .. tostring(value))
-    check(select(2, pcall(values.encode, value)):find(message, 1, true), "refused in C: " .. message)
+    check(encode_in_c(value) == nil, "refused in C: " .. message)
 end
 check(not pcall(function() json.null.x = 1 end), "null is constant")
 

@@ -203,7 +203,7 @@ def test_sizes_are_those_of_msgpack():
     edges = [2**bits + step for bits in (4, 5, 7, 8, 15, 16, 31, 32) for step in (-1, 0, 1)]
     for value in [None, True, 0.1, *edges, *(-n for n in edges), *("x" * n for n in edges[:18]),
                   *([0] * n for n in edges[:6]), {str(n): [n] for n in range(16)}]:
-        assert checks._packed_size(value, 0) == len(msgpack.packb(value)), repr(value)[:80]
+        assert checks._packed_size(value) == len(msgpack.packb(value)), repr(value)[:80]
 
 
 def test_table_names(db, client, topic):

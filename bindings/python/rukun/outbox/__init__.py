@@ -11,13 +11,12 @@
 from __future__ import annotations
 
 import json
+import os
 import threading
-import uuid
 from typing import Any
 
-from .. import values
+from .. import messages, values
 from ..client import Client
-from ..messages import publish_options
 from ..serializers import Codec, Serializer
 from ..values import Duration
 from . import checks, connectors, drivers
@@ -73,13 +72,18 @@ class Outbox:
         return publish_id
 
     def _row(self, topic: str, data: Any, given: dict[str, Any]) -> tuple[str, tuple[Any, ...]]:
-        options = publish_options(**given)
-        # Row IDs cannot serve: they repeat in other databases and after a restore.
-        publish_id: str = options.setdefault("publish_id", uuid.uuid4().hex)
+        options = messages.publish_options(**given) if given or messages.has_carriers() else {}
         encoded, encoding = self._codec.encode(data)
-        checks.check_options(topic, options)
+        checks.check_topic(topic)
         checks.check_data(encoded, encoding, self._max_value_bytes)
-        return publish_id, (topic, options.get("group"), encoded, encoding, json.dumps(options))
+        # Row IDs cannot serve: they repeat in other databases and after a restore.
+        publish_id: str = options["publish_id"] if "publish_id" in options else os.urandom(16).hex()
+        if options:
+            checks.check_options(options)
+            text = json.dumps(options | {"publish_id": publish_id})
+        else:
+            text = f'{{"publish_id": "{publish_id}"}}'
+        return publish_id, (topic, options.get("group"), encoded, encoding, text)
 
     def relay(self, database: Any, client: Client, *, interval: Duration = 0.2,
               stop: threading.Event | None = None, once: bool = False) -> int:

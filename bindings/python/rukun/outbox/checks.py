@@ -9,7 +9,8 @@ from .. import _rukun, errors
 from ..messages import HEADER_BYTES, HEADERS_MAX
 
 _NAME_BYTES = 512
-_DEPTH_MAX = 64
+#: No JSON text grows more in msgpack than a float does, from 3 bytes to 9.
+_GROWTH_MAX = 3
 _DAY_MS = 86_400_000
 #: The name of each option in the table, its name for the caller, and its maximum.
 _NAMES = {"publish_id": "id", "group": "group", "unique": "unique", "tenant": "tenant",
@@ -19,8 +20,11 @@ _NUMBERS = {"priority": ("priority", 9), "delay_ms": ("delay in ms", 30 * _DAY_M
             "delay_max_ms": ("delay_max in ms", 30 * _DAY_MS)}
 
 
-def check_options(topic: str, options: dict[str, Any]) -> None:
+def check_topic(topic: str) -> None:
     _check_text(topic, "topic", 1, _NAME_BYTES)
+
+
+def check_options(options: dict[str, Any]) -> None:
     for key in options.keys() & _NAMES.keys():
         _check_text(options[key], _NAMES[key], 1, _NAME_BYTES)
     for key in options.keys() & _NUMBERS.keys():
@@ -54,7 +58,14 @@ def check_options(topic: str, options: dict[str, Any]) -> None:
 
 
 def check_data(data: bytes, encoding: int, size_max: int) -> None:
-    size = len(data) if encoding == _rukun.RAW else _packed_size(json.loads(data), 0)
+    size = len(data)
+    if encoding != _rukun.RAW:
+        try:
+            _rukun.message_check((data, encoding))
+        except errors.Invalid as error:
+            raise errors.make(_rukun.EINVAL, f"data: {error}", "data") from None
+        if size * _GROWTH_MAX > size_max:
+            size = _packed_size(json.loads(data))
     if size > size_max:
         raise errors.make(_rukun.ESIZE, f"data: {size} bytes exceeds the limit of {size_max} "
                                         "(max_value_bytes); send a smaller value", "data")
@@ -75,12 +86,8 @@ def _check_text(text: Any, name: str, least: int, most: int) -> None:
                                    f"{most}")
 
 
-def _invalid(problem: str) -> errors.Error:
-    return errors.make(_rukun.EINVAL, f"data: {problem}", "data")
-
-
-def _packed_size(value: Any, depth: int) -> int:
-    """Validates a JSON value. Returns its size in msgpack, which is the size that nodes limit."""
+def _packed_size(value: Any) -> int:
+    """The size of a JSON value in msgpack, which is the size that nodes limit."""
     if isinstance(value, str):
         size = len(value.encode())
         return size + (1 if size < 32 else 2 if size < 2**8 else 3 if size < 2**16 else 5)
@@ -89,15 +96,9 @@ def _packed_size(value: Any, depth: int) -> int:
     if isinstance(value, float):
         return 9
     if isinstance(value, int):
-        if not -2**63 <= value < 2**64:
-            raise _invalid(f"{value} does not fit in 64 bits; send it as a string")
         bits = (value if value >= 0 else ~value << 1).bit_length()
         return 1 if -32 <= value < 128 else 1 + next(n for n in (1, 2, 4, 8) if bits <= 8 * n)
-    if depth == _DEPTH_MAX:
-        raise _invalid(f"nested deeper than the limit of {_DEPTH_MAX} levels")
     size = 1 if len(value) < 16 else 3 if len(value) < 2**16 else 5
     if isinstance(value, dict):
-        if any("\0" in key for key in value):
-            raise _invalid("a dictionary key contains a NUL character")
         value = [*value, *value.values()]
-    return size + sum(_packed_size(item, depth + 1) for item in value)
+    return size + sum(map(_packed_size, value))

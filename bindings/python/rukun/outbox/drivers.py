@@ -28,14 +28,19 @@ class Driver:
         self._placeholder = placeholder
 
     def execute(self, statement: str, parameters: Sequence[Any] = ()) -> None:
-        with contextlib.closing(self._target.cursor()) as cursor:
+        cursor = self._target.cursor()
+        try:
             cursor.execute(_with_placeholders(statement, self._placeholder), parameters)
+        finally:
+            cursor.close()
 
     def query(self, statement: str, parameters: Sequence[Any]) -> list[tuple[Any, ...]]:
         with contextlib.closing(self._target.cursor()) as cursor:
             cursor.execute(_with_placeholders(statement, self._placeholder), parameters)
-            return [tuple(row.values() if isinstance(row, Mapping) else row)
-                    for row in cursor.fetchall()]
+            rows = cursor.fetchall()
+        if rows and isinstance(rows[0], Mapping):
+            return [tuple(row.values()) for row in rows]
+        return list(map(tuple, rows))
 
     def use_autocommit(self) -> None:
         self._target.commit()  # keeps the settings that its creator has made, such as search_path
@@ -60,17 +65,23 @@ def _with_placeholders(statement: str, placeholder: str) -> str:
     return re.sub(r"\?", lambda _: placeholder.format(next(numbers)), statement)
 
 
-def libraries_of(connection: Any) -> set[str]:
+def libraries_of(connection: Any) -> frozenset[str]:
     """Tracing libraries wrap connections in proxies, which claim the class of what they wrap."""
-    classes = (*type(connection).__mro__, *connection.__class__.__mro__,
-               *type(inspect.unwrap(connection)).__mro__)
-    return {cls.__module__.partition(".")[0] for cls in classes}
+    inner = inspect.unwrap(connection) if hasattr(connection, "__wrapped__") else connection
+    classes: tuple[type, ...] = type(connection), connection.__class__, type(inner)
+    return _libraries_of_classes(classes)
 
 
-def _is_async(connection: Any) -> bool:
-    if libraries_of(connection) & {"asyncpg", "aiosqlite"}:
+@functools.lru_cache(maxsize=64)
+def _libraries_of_classes(classes: tuple[type, ...]) -> frozenset[str]:
+    return frozenset(base.__module__.partition(".")[0] for cls in classes for base in cls.__mro__)
+
+
+def _is_async(connection: Any, libraries: frozenset[str]) -> bool:
+    if "asyncpg" in libraries or "aiosqlite" in libraries:
         return True
-    return inspect.iscoroutinefunction(getattr(connection, "execute", None))
+    execute = getattr(connection, "execute", None)
+    return not inspect.isbuiltin(execute) and inspect.iscoroutinefunction(execute)
 
 
 def _session_connection(session: Any, bind: Any) -> Any:
@@ -96,7 +107,7 @@ def _session_connection(session: Any, bind: Any) -> Any:
 def adapt(connection: Any, bind: Any = None) -> Driver:
     """Returns a driver that runs statements in the connection's current transaction."""
     libraries = libraries_of(connection)
-    if _is_async(connection):
+    if _is_async(connection, libraries):
         raise TypeError(f"connection: {type(connection).__name__} is async; use "
                         "'await outbox.enqueue_async()'")
     if "sqlalchemy" in libraries and hasattr(connection, "get_bind"):
@@ -140,7 +151,7 @@ async def execute_async(connection: Any, statement: str, parameters: Sequence[An
         await connection.execute(_with_placeholders(statement, "${}"), *parameters)
     elif "aiosqlite" in libraries:
         await connection.execute(statement, parameters)
-    elif "psycopg" in libraries and _is_async(connection):
+    elif "psycopg" in libraries and _is_async(connection, libraries):
         await connection.execute(_with_placeholders(statement, "%s"), parameters)
     else:
         raise TypeError("connection: expected a SQLAlchemy AsyncSession or AsyncConnection, or an "

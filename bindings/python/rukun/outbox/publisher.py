@@ -9,14 +9,14 @@ import selectors
 import time
 from typing import Any
 
-from .. import _rukun, errors, values
+from .. import _rukun, errors
 from ..client import deadline
-from ..messages import request_fields
+from ..publishing import Line
 from .table import Row
 
 log = logging.getLogger("rukun")
 
-BATCH_ROWS = 256
+BATCH_ROWS = 1000
 #: The client retries a publish to a full topic for this long. A smaller batch may fit sooner.
 _DEADLINE_SECONDS = 3.0
 _BACKOFF_SECONDS_MAX = 5.0
@@ -40,15 +40,15 @@ class Lane:
 
     def start(self, handle: Any, completions: Any) -> int:
         """Moves the first rows to `batch` and sends them. Returns the number of the call."""
-        messages: list[dict[str, Any]] = []
+        messages: list[Line] = []
         while self.rows and len(messages) < self.batch_rows and \
-                (message := _batch_message(self.rows[0])) is not None:
+                (message := _batch_message(self.topic, self.rows[0])) is not None:
             messages.append(message)
             self.batch.append(self.rows.popleft())
         with deadline(_DEADLINE_SECONDS):
             if len(messages) > 1:
-                request = values.to_json({"topic": self.topic, "messages": messages})
-                return int(_rukun.call_start(handle, "queue.publish", request, completions))
+                return int(_rukun.queue_publish_messages_start(
+                    handle, self.topic, messages, completions))
             [row] = self.batch = self.batch or [self.rows.popleft()]
             return int(_rukun.queue_publish_start(handle, self.topic, (row.data, row.encoding),
                                                   _options(row), completions))
@@ -81,15 +81,15 @@ def _options(row: Row) -> dict[str, Any]:
     return options
 
 
-def _batch_message(row: Row) -> dict[str, Any] | None:
-    """Returns the row as an item of `messages`, or None if it needs a request of its own."""
-    if row.encoding != _rukun.JSON:
-        return None
+def _batch_message(topic: str, row: Row) -> Line | None:
+    """Returns the row as an item of a batch, or None if it needs a request of its own."""
     try:
-        message = {**request_fields(_options(row)), "data": json.loads(row.data)}
+        options = _options(row)
     except (TypeError, ValueError):
         return None
-    return None if message.keys() & {"fence", "fence_name"} else message
+    if "fence" in options or "jobset" in options:  # these apply to a whole request
+        return None
+    return topic, (row.data, row.encoding), options
 
 
 class Publisher:

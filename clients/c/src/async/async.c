@@ -196,6 +196,18 @@ rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *c
     return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
 }
 
+rukun_status rukun_queue_publish_messages_start(rukun_pending **out, rukun_client *client,
+                                                const char *topic,
+                                                const rukun_follow_up *messages,
+                                                size_t count, rukun_completions *to,
+                                                void *context, rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_publish_messages_call(&begin.call, client, topic, messages, count, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
+}
+
 rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client,
                                        const char *topic, const rukun_consume_opts *opts,
                                        rukun_completions *to, void *context,

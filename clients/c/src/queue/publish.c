@@ -337,46 +337,71 @@ static void arena_fini(void *context)
     rk_arena_fini(context);
 }
 
+/* Validates the arguments of rukun_queue_publish_messages, and builds one request with all
+ * messages. Its memory is in the arena. */
+static enum rk_status messages_request(struct rk_request *out, rukun_client *client,
+                                       const char *topic, const rukun_follow_up *messages,
+                                       size_t count, bool is_atomic, struct rk_arena *arena,
+                                       rukun_error *err)
+{
+    enum rk_status status =
+        rk_queue_request(out, RK_OP_QUEUE_PUBLISH, client, "topic", topic, err);
+    if (status != RK_OK || (count == 0 && !is_atomic)) return status;
+    if (messages == NULL) return rk_error_set(err, RK_EINVAL, "messages is NULL");
+    if (is_atomic && (count == 0 || count > RK_BATCH_MAX))
+        return rk_error_set(err, RK_ERANGE,
+                            "messages: %zu is out of range (1 to %d) for an atomic batch",
+                            count, RK_BATCH_MAX);
+    struct rk_message_in *items = rk_arena_calloc(arena, count, sizeof(*items));
+    if (items == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
+    rukun_publish_opts shared = {0};
+    status = messages_fill(items, &shared, topic, messages, count, arena, err);
+    if (status != RK_OK) return status;
+    request_opts_fill(out, &shared);
+    out->topic = rk_slice_of_string(topic);
+    RK_SET(out, TOPIC);
+    RK_SET(out, MESSAGES);
+    out->messages = items;
+    out->message_count = (uint32_t)count;
+    out->is_bulk = true;
+    return RK_OK;
+}
+
+enum rk_status rk_publish_messages_call(struct rk_call **out, struct rukun_client *client,
+                                        const char *topic, const rukun_follow_up *messages,
+                                        size_t count, rukun_error *err)
+{
+    struct rk_request request;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    enum rk_status status =
+        messages_request(&request, client, topic, messages, count, true, &arena, err);
+    if (status == RK_OK) status = rk_call_new(out, client, &request, 0, err);
+    rk_arena_fini(&arena);
+    return status;
+}
+
 rukun_status rukun_queue_publish_messages(rukun_client *client, const char *topic,
                                           const rukun_follow_up *messages, size_t count,
                                           int atomic, char *ids, rukun_error *err)
 {
-    struct rk_request common;
-    enum rk_status status =
-        rk_queue_request(&common, RK_OP_QUEUE_PUBLISH, client, "topic", topic, err);
-    if (status != RK_OK || (count == 0 && !atomic)) return (rukun_status)status;
-    if (messages == NULL)
-        return (rukun_status)rk_error_set(err, RK_EINVAL, "messages is NULL");
-    if (atomic && (count == 0 || count > RK_BATCH_MAX))
-        return (rukun_status)rk_error_set(
-            err, RK_ERANGE, "messages: %zu is out of range (1 to %d); pass 0 as atomic",
-            count, RK_BATCH_MAX);
     struct rk_arena arena;
     rk_arena_init(&arena);
     RK_GUARD(guard, arena_fini, &arena);
-    struct rk_message_in *items = rk_arena_calloc(&arena, count, sizeof(*items));
-    if (items == NULL) return (rukun_status)rk_error_set(err, RK_ENOMEM, "out of memory");
-    rukun_publish_opts shared = {0};
-    status = messages_fill(items, &shared, topic, messages, count, &arena, err);
-    if (status != RK_OK) return (rukun_status)status;
-    request_opts_fill(&common, &shared);
-    common.topic = rk_slice_of_string(topic);
-    RK_SET(&common, TOPIC);
-    RK_SET(&common, MESSAGES);
-    common.is_bulk = true;
-    for (size_t sent = 0, next; sent < count; sent += next) {
-        next = atomic ? count : chunk_count(items + sent, count - sent);
-        struct rk_request request = common;
-        request.messages = items + sent;
+    struct rk_request all;
+    enum rk_status status =
+        messages_request(&all, client, topic, messages, count, atomic != 0, &arena, err);
+    for (size_t sent = 0, next; status == RK_OK && sent < count; sent += next) {
+        next = atomic ? count : chunk_count(all.messages + sent, count - sent);
+        struct rk_request request = all;
+        request.messages += sent;
         request.message_count = (uint32_t)next;
         struct rk_call *call = NULL;
         status = rk_call_new(&call, client, &request, 0, err);
         if (status == RK_OK)
             status = batch_wait(ids != NULL ? ids + sent * RUKUN_ID_SIZE : NULL, next, call,
                                 err);
-        if (status == RK_OK) continue;
-        if (sent != 0) rk_error_set_unknown(err);
-        break;
+        if (status != RK_OK && sent != 0) rk_error_set_unknown(err);
     }
     return (rukun_status)status;
 }

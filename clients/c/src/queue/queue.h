@@ -17,6 +17,9 @@ enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client
                                rukun_error *err);
 /* 0, RUKUN_DUPLICATE or RUKUN_REPLACED, for the response to a single publish. */
 int rk_publish_outcome(const struct rk_reply *reply);
+enum rk_status rk_publish_messages_call(struct rk_call **out, struct rukun_client *client,
+                                        const char *topic, const rukun_follow_up *messages,
+                                        size_t count, rukun_error *err);
 enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *client,
                                     const char *topic, const rukun_message *messages,
                                     size_t count, const rukun_publish_opts *opts,
