@@ -152,9 +152,25 @@ def released_image_with_this_chart(release):
     release.helm(chart=RELEASED_CHART, replicas=5)
     release.settle(5)
     start_load(release)
-    release.helm(replicas=3)
+    assert f"--set image.tag={VERSION}" in release.helm(replicas=3)
     release.settle(3)
     assert release.info()["version"] == "0.7.0"
+    release.finish_load()
+
+
+@scenario
+def the_upgrade_page_works_for_a_default_release(release: Release) -> None:
+    release.follow(f"helm install rukun {RELEASED_CHART}")
+    release.settle(3)
+    start_load(release)
+    page = (ROOT / "docs/operations/upgrades.md").read_text()
+    commands = page.split("## On Kubernetes")[1].split("```")[1]
+    with pytest.raises(AssertionError, match="without TLS needs settings.insecure"):
+        release.follow(commands)
+    output = release.follow(commands.replace("--set", "--set settings.insecure=true --set"))
+    assert "older than this chart" not in output
+    release.settle(3)
+    assert release.info()["version"] == VERSION
     release.finish_load()
 
 

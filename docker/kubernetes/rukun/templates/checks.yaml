@@ -27,6 +27,10 @@
   {{- fail "settings.tls-client-auth: required needs TLS; set tls.secret or tls.issuer" }}
 {{- end }}
 {{- if and (ne $mode "require") (not $isInsecure) }}
+  {{- /* A pod that requires TLS cannot reach running plaintext pods, so the rollout would hang. */}}
+  {{- if .Release.IsUpgrade }}
+    {{- fail "a cluster without TLS needs settings.insecure: true, which gives every pod plaintext access; upgrade with it, and then enable TLS in the steps of docs/operations/kubernetes.md" }}
+  {{- end }}
   {{- fail "choose how the cluster is protected: set adminTokenSecret and tls.secret (or tls.issuer), or set settings.insecure: true to give every pod plaintext access; see docs/operations/kubernetes.md" }}
 {{- end }}
 {{- if not (or .Values.adminTokenSecret $isNamed $isInsecure) }}
