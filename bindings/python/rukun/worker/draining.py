@@ -76,8 +76,7 @@ class DrainingRunner(Runner):
 
     def _is_relaying(self) -> bool:
         """Other topics count too, because they can fan out to those of the worker."""
-        topics = paging.run(paging.listing("queue.list", "topics"), self._call)
-        return any(self._call("queue.outbox", topic=each["topic"])["outboxes"] for each in topics)
+        return bool(self._call("queue.stats").get("outbox"))
 
     def _advance(self) -> bool:
         """Releases the next delayed job, or stops the worker. Returns False if it must wait."""
