@@ -10,6 +10,7 @@ from collections.abc import Container
 from typing import Any
 
 _SEQUENCES = (list, tuple)
+_SIMPLE = frozenset((str, int, bool, type(None)))
 
 
 def is_model(kind: type) -> bool:
@@ -48,7 +49,9 @@ def is_equal(sent: Any, received: Any, trusted: Container[type] = ()) -> bool:
     kind = type(sent)
     if kind in trusted:
         return True
-    if has_fields(kind):
+    if kind in _SIMPLE:
+        return bool(sent == received)
+    if kind not in (list, dict) and has_fields(kind):
         return type(received) is kind and is_equal(fields_of(sent), fields_of(received), trusted)
     if isinstance(sent, _SEQUENCES) and isinstance(received, _SEQUENCES):
         return len(sent) == len(received) and all(
