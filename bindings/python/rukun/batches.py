@@ -5,7 +5,7 @@ from __future__ import annotations
 import binascii
 import json
 import selectors
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from . import _rukun, errors, values
@@ -118,12 +118,14 @@ def _windows(requests: Iterator[Request]) -> Iterator[list[Request]]:
         yield window
 
 
-def put_all(client: Any, batch: Batch) -> dict[str, int]:
-    """Writes the batch and blocks until it is done. `client` is a handle of librukun."""
+def _run(client: Any,
+         windows: Iterable[list[Request]]) -> Iterator[tuple[list[Request], list[Any]]]:
+    """Sends the requests of each window at once, and yields it with their results or exceptions.
+    `client` is a handle of librukun."""
     completions = _rukun.completions_new()
     with selectors.DefaultSelector() as selector:  # gevent replaces it with a cooperative one
         selector.register(_rukun.completions_fd(completions), selectors.EVENT_READ)
-        for window in batch.windows(client):
+        for window in windows:
             outcomes: list[Any] = [None] * len(window)
             started = {}
             for at, request in enumerate(window):
@@ -135,8 +137,25 @@ def put_all(client: Any, batch: Batch) -> dict[str, int]:
                 selector.select()
                 for number, outcome in _rukun.completions_take(completions):
                     outcomes[started.pop(number)] = outcome
-            batch.record(window, outcomes)
+            yield window, outcomes
+
+
+def put_all(client: Any, batch: Batch) -> dict[str, int]:
+    """Writes the batch and blocks until it is done."""
+    for window, outcomes in _run(client, batch.windows(client)):
+        batch.record(window, outcomes)
     return batch.versions()
+
+
+def get_near(near: Any, keys: Iterable[str]) -> Iterator[tuple[str, Any]]:
+    """Yields each key with its value of librukun, or None. Each key needs its own request,
+    because the response to a batch lacks the TTLs that a copy must have."""
+    requests = (Request([key], 0, _rukun.near_get_start, (key,)) for key in keys)
+    for window, outcomes in _run(near, _windows(requests)):
+        for request, outcome in zip(window, outcomes):
+            if isinstance(outcome, BaseException):
+                raise outcome
+            yield request.keys[0], outcome or None
 
 
 def of_keys(keys: list[str]) -> Iterator[list[str]]:

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from . import _rukun, process, values
+from . import _rukun, batches, process, values
 from .cache import Cache, Entry
 from .values import Duration
 
@@ -21,6 +21,8 @@ _CONSTANT = frozenset((str, int, float, bool, bytes, type(None)))
 #: What Python needs for an entry, about.
 _ENTRY_BYTES = 400
 _NOTHING = object()
+#: What `get` returns instead of asking librukun, if it is passed as `_unknown`.
+_UNKNOWN = object()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -118,7 +120,12 @@ class NearCache(Cache):
 
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
         """The values of those keys that have one."""
-        found = {key: self.get(key, _NOTHING) for key in values.several(keys, "keys")}
+        found = {key: self.get(key, _NOTHING, _unknown=_UNKNOWN)
+                 for key in values.several(keys, "keys")}
+        marks = {key: self._place(key) for key, value in found.items() if value is _UNKNOWN}
+        if marks:
+            for key, value in batches.get_near(self._open(), marks):
+                found[key] = self._take(key, marks[key], value, _NOTHING)
         return {key: value for key, value in found.items() if value is not _NOTHING}
 
     def near_stats(self) -> dict[str, Any]:

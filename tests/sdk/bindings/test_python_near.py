@@ -2,6 +2,8 @@
 what was dropped is answered by nobody who is behind. That it is so with real nodes under faults
 is seen in tests/faults/test_faults.py."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 import rukun
 from fake_node import SILENCE
@@ -58,3 +60,25 @@ def test_a_majority_is_asked_while_nobody_confirms(teller, client):
     wait_for(lambda: not near.near_stats()["live"])
     for _ in range(3):
         assert near.get("k") == 5 and teller.read_at()[1] == "linearizable"
+
+
+def test_get_many_keeps_copies(teller, client):
+    near, answer = client.cache(near=rukun.Near(stale=60)), teller.node.answers["cache.get"]
+    wait_for(lambda: near.near_stats()["live"])
+    assert near.get("kept") == 5
+    teller.node.answers["cache.get"] = lambda fields: (
+        answer(fields) if fields["key"] != "absent" else {"found": False, **teller.place()})
+    assert near.get_many(["a", "absent", "kept", "a"]) == {"a": 5, "kept": 5}
+    assert near.get_many(["a", "absent"]) == {"a": 5}
+    assert [fields["key"] for fields in teller.node.asked("cache.get")] == ["kept", "a", "absent"]
+
+
+def test_get_many_asks_for_its_misses_at_once(teller, client):
+    teller.node.answers["cache.get"] = SILENCE
+    with ThreadPoolExecutor() as pool:
+        found = pool.submit(client.cache(near=True).get_many, ["a", "b", "c"])
+        try:
+            wait_for(lambda: len({each["key"] for each in teller.node.asked("cache.get")}) == 3)
+        finally:
+            client.close()
+        assert isinstance(found.exception(), rukun.Closed)
