@@ -61,6 +61,22 @@ def test_an_idle_client_keeps_its_session(node):
         node.wait_asked("session.keepalive", 2)
 
 
+def test_constant_reads_starve_no_timer_and_no_event(teller):  # noqa: F811
+    """A lone read runs no turn of the loop."""
+    teller.answers |= {"lock.acquire": teller.grant, "cache.get": {"found": False},
+                       "session.open": {"session": "s1", "ttl_ms": 3000}}
+    told = threading.Event()
+
+    def read_until(is_done):
+        wait_for(lambda: [client.cache().get("k") for _ in range(CALLS)] and is_done())
+
+    with rukun.Client(teller.address, session_ttl=3) as client:
+        lock = client.lock("a", on_lost=lambda _: told.set()).acquire()
+        read_until(lambda: len(teller.asked("session.keepalive")) >= 2)
+        lost(teller, lock)
+        read_until(told.is_set)
+
+
 def test_a_large_response_is_not_read_in_small_pieces(node, own):
     """libevent reads 4 KiB at a time with readv, which the kernel counts."""
     client, _ = own

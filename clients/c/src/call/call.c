@@ -11,16 +11,17 @@
 
 enum { SPARE_KEPT_MS = 1000 };
 
-/* Moves the entries of a msgpack map out of it: at sending the call's own fields join them.
+/* Removes the header of a msgpack map, because more fields join its entries when it is
+ * sent.
  */
-static enum rk_status fields_take(struct rk_buf *fields, uint32_t *count,
-                                  const struct rk_buf *map)
+static enum rk_status remove_header(struct rk_buf *map, uint32_t *count)
 {
     if (map->size == 0) return RK_ENOMEM;
     struct rk_slice pairs = rk_buf_slice(map);
     if (!rk_take_header(&pairs, RK_IN_MAP, count)) return RK_EPROTO;
-    rk_buf_append_slice(fields, pairs);
-    return rk_buf_check(fields);
+    memmove(map->data, pairs.data, pairs.size);
+    map->size = pairs.size;
+    return RK_OK;
 }
 
 /* Why the request has no msgpack form: the first value that is not what it is said to be.
@@ -52,17 +53,14 @@ static enum rk_status explain(const struct rk_request *request, enum rk_status s
 static enum rk_status fields_fill(struct rk_call *call, const struct rk_request *request,
                                   rukun_error *err)
 {
-    struct rk_buf map;
-    rk_buf_init(&map);
-    (void)rk_request_to_msgpack_exact(&map, request);
-    enum rk_status status = rk_buf_check(&map);
+    struct rk_buf *map = &call->fields;
+    (void)rk_request_to_msgpack_exact(map, request);
+    enum rk_status status = rk_buf_check(map);
     if (status == RK_OK) {
-        call->depth = rk_msgpack_depth(rk_buf_slice(&map));
-        status = call->depth == UINT32_MAX
-                     ? RK_ESIZE
-                     : fields_take(&call->fields, &call->field_count, &map);
+        call->depth = rk_msgpack_depth(rk_buf_slice(map));
+        status =
+            call->depth == UINT32_MAX ? RK_ESIZE : remove_header(map, &call->field_count);
     }
-    rk_buf_fini(&map);
     return status == RK_OK ? RK_OK : explain(request, status, err);
 }
 
@@ -337,7 +335,7 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
     /* A driving caller returns only with the response, so nothing could join its ack. */
     if (is_driving && call->meanwhile != NULL) call->ends_hold = true;
     rk_call_submit(call);
-    if (is_driving) rk_drive_run(client, &waiting.waiter);
+    if (is_driving) rk_drive_run(client, call, &waiting.waiter);
     RK_GUARD(guard, leave_unwound, &waiting);
     if (call->meanwhile != NULL) call->meanwhile(call->meanwhile_context);
     rk_cancel_point();

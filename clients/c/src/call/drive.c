@@ -65,13 +65,11 @@ bool rk_drive_begin(struct rukun_client *client)
     return is_ours;
 }
 
-/* The caller's iterations may have consumed a wake-up that was meant for the thread. */
-static void give_back(struct rukun_client *client)
+/* next: when the loop has work, or 0 if it has some now. */
+static void give_back(struct rukun_client *client, uint64_t next)
 {
     struct rk_drive *drive = &client->drive;
-    bool has_work = !is_idle(client);
-    uint64_t next = has_work ? 0 : rk_io_next(client, rk_now_ms());
-    if (!rk_standby_unmute(&drive->standby)) has_work = true;
+    bool has_work = !rk_standby_unmute(&drive->standby);
     pthread_mutex_lock(&client->lock);
     drive->is_driven = false;
     bool is_awaited = !drive->is_lent;
@@ -82,19 +80,32 @@ static void give_back(struct rukun_client *client)
     if (has_work && !is_awaited) rk_client_wake(client);
 }
 
-void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
+/* Returns when the loop has work next. These iterations may consume a wake-up that was
+ * meant for the I/O thread. */
+static uint64_t run_loop(struct rukun_client *client, const struct rk_latch *waiter,
+                         uint64_t until)
 {
-    uint64_t until = rk_now_ms() + DRIVE_MS;
-    int state = rk_cancel_disable();
-    pthread_mutex_lock(&client->lock);
-    client->drive.is_starting = false;
-    pthread_mutex_unlock(&client->lock);
     rk_io_turn(client, false);
     /* Only this thread ends calls now. The application's callbacks need the I/O thread. */
     while (!waiter->is_done && rk_now_ms() < until &&
            rk_io_next_callback(client) > rk_now_ms() && !rk_client_is_closing(client))
         rk_io_once(client, until, false);
-    give_back(client);
+    return is_idle(client) ? rk_io_next(client, rk_now_ms()) : 0;
+}
+
+void rk_drive_run(struct rukun_client *client, struct rk_call *call,
+                  const struct rk_latch *waiter)
+{
+    uint64_t now = rk_now_ms(), until = now + DRIVE_MS;
+    int state = rk_cancel_disable();
+    pthread_mutex_lock(&client->lock);
+    client->drive.is_starting = false;
+    uint64_t next = client->drive.lent_until_ms;
+    bool has_acks = !rk_list_is_empty(&client->calls->batched.calls);
+    pthread_mutex_unlock(&client->lock);
+    if (call == NULL || has_acks || !rk_io_read_alone(call, now, rk_sooner(until, next)))
+        next = run_loop(client, waiter, until);
+    give_back(client, next);
     rk_cancel_restore(state);
 }
 

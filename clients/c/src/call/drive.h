@@ -13,8 +13,10 @@ bool rk_drive_lend(struct rukun_client *client);
 /* Around each call that blocks, before it is submitted. True: the loop is the caller's, who
  * submits the call and then runs it. */
 bool rk_drive_begin(struct rukun_client *client);
-/* Until the waiter's call has ended, or for a short time: then wait as without. */
-void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter);
+/* Until the waiter's call has ended, or for a short time: then wait as without. `call` is
+ * NULL if the wait is for an operation of several calls. */
+void rk_drive_run(struct rukun_client *client, struct rk_call *call,
+                  const struct rk_latch *waiter);
 /* (lock) */
 void rk_drive_end(struct rukun_client *client);
 #endif

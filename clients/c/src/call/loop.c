@@ -346,6 +346,29 @@ static void read_directly(struct rukun_client *client, uint64_t wait_ms)
     }
 }
 
+bool rk_io_read_alone(struct rk_call *call, uint64_t now, uint64_t until)
+{
+    struct rukun_client *client = call->client;
+    uint64_t message_count = client->transport->message_count;
+    until = rk_sooner(until, call->deadline_ms);
+    if (call->op != RK_OP_CACHE_GET || call->is_wait || until <= now ||
+        client->health->trouble_ms != 0)
+        return false;
+    take_submitted(client);
+    if (client->calls->deadlines.count != 1) return false;
+    uint64_t refresh_ms = rk_nodes_next(client, now);
+    rk_route_pump(client, now);
+    struct rk_link *link = call->via;
+    if (link == NULL) return false;
+    rk_link_flush(link);
+    /* The choice of a node can start a connection or a refresh of the topology. */
+    if (!rk_io_only_reads(client) || rk_nodes_next(client, now) != refresh_ms) return false;
+    read_directly(client, until - now);
+    return call->state == RK_CALL_DONE && call->status == RK_OK && !call->is_problem &&
+           client->transport->message_count == message_count + 1 &&
+           link->state == RK_LINK_READY;
+}
+
 static void run_libevent(struct rukun_client *client, uint64_t wait_ms, bool is_thread)
 {
     /* libevent writes without MSG_NOSIGNAL. The I/O thread blocks all signals. */

@@ -333,6 +333,7 @@ static enum rk_status read_one(struct rk_link *link, struct rk_slice left, size_
     }
     if (status != RK_OK) return status;
     *scan = (struct rk_msgpack_scan){0};
+    link->client->transport->message_count++;
     status = rk_msgpack_measure(left, one); /* its depth, too */
     if (status != RK_OK) return RK_EINVAL;
     return take_message(link, rk_slice_of(left.data, *one)) ? RK_OK : RK_EINVAL;

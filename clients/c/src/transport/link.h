@@ -112,7 +112,8 @@ struct rk_transport {
     struct rk_trust *trust; /* NULL: plaintext */
     struct rk_link *links[RK_LINKS_MAX];
     uint32_t link_count;
-    struct rk_list found; /* (lock) lookups that are done */
+    uint64_t message_count; /* received on all links */
+    struct rk_list found;   /* (lock) lookups that are done */
     struct rk_token token;
     struct rk_failure failure;
 };

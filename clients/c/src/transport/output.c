@@ -26,8 +26,7 @@ void rk_link_flush(struct rk_link *link)
         return;
     }
     if (evbuffer_get_length(bufferevent_get_output(link->stream)) == 0) {
-        ssize_t size =
-            send(bufferevent_getfd(link->stream), out->data, out->size, MSG_NOSIGNAL);
+        ssize_t size = send(link->input.fd, out->data, out->size, MSG_NOSIGNAL);
         if (size > 0) sent = (size_t)size;
     }
     /* The rest when there is room; and errors are the stream's to tell. */
