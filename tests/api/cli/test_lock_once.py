@@ -45,6 +45,7 @@ def test_a_start_just_before_a_period_is_its_run(shell):
     assert shell.say(*words, "in time") == ""
 
 
+@pytest.mark.usefixtures("steady_hour")
 def test_a_run_that_failed_is_tried_elsewhere(shell):
     name = shell.name()
     words = ["rukun", "lock", "once", name, "--every", "1d", "--"]
@@ -67,6 +68,7 @@ def test_a_run_whose_machine_died_is_tried_elsewhere(shell):
     assert shell.say(*words, "echo", "second") == "second"
 
 
+@pytest.mark.usefixtures("steady_hour")
 def test_cron_has_nothing_to_mail(shell):
     name, seconds = shell.name(), shell.sleeper()
     words = ["rukun", "lock", "once", name, "--every", "1h", "--wait", "0.3s", "--"]
