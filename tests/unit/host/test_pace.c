@@ -106,16 +106,28 @@ static void test_the_spare_follower_steps_in(void **state)
     assert_int_equal(load(), 0);
 }
 
+static void load_after_reads(enum rk_op op, const char *json)
+{
+    (void)load();
+    for (uint32_t i = 1; i < 3; i++)
+        (void)cluster_call(cluster, (leader + i) % 3, op, json);
+    (void)load();
+    assert_int_equal(load(), 0);
+}
+
 static void test_a_follower_that_reads_is_not_behind(void **state)
 {
     (void)state;
-    (void)load();
-    for (uint32_t i = 1; i < 3; i++)
-        (void)cluster_call(cluster, (leader + i) % 3, RK_OP_LOCK_INFO,
-                           "{\"resource\":\"r\"}");
-    (void)load();
-    assert_int_equal(load(), 0);
+    load_after_reads(RK_OP_QUEUE_INFO, "{\"topic\":\"t\"}");
     assert_int_equal(frames[spare()], CALLS);
+}
+
+/* The permission checks make such reads all the time. */
+static void test_reads_of_group_0_do_not_end_the_delay(void **state)
+{
+    (void)state;
+    load_after_reads(RK_OP_LOCK_INFO, "{\"resource\":\"r\"}");
+    assert_in_range(frames[spare()], 1, CALLS / 2);
 }
 
 /* A call every other millisecond, every fourth one to group 1. The commit index of that
@@ -166,6 +178,7 @@ int main(void)
         TEST(test_what_is_held_leaves_by_itself),
         TEST(test_the_spare_follower_steps_in),
         TEST(test_a_follower_that_reads_is_not_behind),
+        TEST(test_reads_of_group_0_do_not_end_the_delay),
         TEST(test_a_commit_index_is_acknowledged_with_the_next_entries),
         TEST(test_with_a_slow_disk_nothing_is_held),
         TEST(test_a_calm_node_holds_nothing),
