@@ -117,14 +117,17 @@ bool rk_slice_is_utf8(struct rk_slice slice)
 
 size_t rk_slice_plain_size(struct rk_slice slice)
 {
+    enum { NEAR = 16 }; /* JSON inside a string has a quote every few bytes */
     size_t at = 0;
-    while (slice.size - at >= BLOCK && is_plain_block(slice.data + at))
-        at += BLOCK;
     for (; slice.size - at >= 8; at += 8) {
-        uint64_t bytes = take_eight(slice.data + at);
-        if ((find_below(bytes, ' ') | find_below(bytes ^ EACH_BYTE('"'), 1) |
-             find_below(bytes ^ EACH_BYTE('\\'), 1)) != 0)
-            break;
+        uint64_t bytes = rk_take_u64(slice.data + at);
+        uint64_t found = find_below(bytes, ' ') | find_below(bytes ^ EACH_BYTE('"'), 1) |
+                         find_below(bytes ^ EACH_BYTE('\\'), 1);
+        /* Only the marks after the first one can be false. */
+        if (found != 0) return at + (size_t)__builtin_ctzll(found) / 8;
+        if (at != NEAR) continue;
+        while (slice.size - at >= 8 + BLOCK && is_plain_block(slice.data + at + 8))
+            at += BLOCK;
     }
     while (at < slice.size && slice.data[at] >= ' ' && slice.data[at] != '"' &&
            slice.data[at] != '\\')
@@ -139,15 +142,16 @@ void rk_buf_append_json_escaped(struct rk_buf *buf, struct rk_slice text)
         ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
     while (text.size > 0) {
         size_t plain_size = rk_slice_plain_size(text);
-        rk_buf_append(buf, text.data, plain_size);
-        if (plain_size == text.size) return;
+        if (plain_size == text.size) break;
         uint8_t byte = text.data[plain_size];
-        char escape[6] = {'\\', letters[byte], '0', '0'};
-        if (letters[byte] == 0) {
-            escape[1] = 'u';
-            rk_hex_encode(escape + 4, &byte, 1, RK_HEX_LOWER);
-        }
-        rk_buf_append(buf, escape, letters[byte] == 0 ? 6 : 2);
+        uint8_t *out = rk_buf_extend(buf, plain_size + (letters[byte] != 0 ? 2 : 6));
+        if (out == NULL) return;
+        out = mempcpy(out, text.data, plain_size);
+        out[0] = '\\';
+        out[1] = (uint8_t)letters[byte];
+        if (letters[byte] == 0)
+            rk_hex_encode(mempcpy(out + 1, "u00", 3), &byte, 1, RK_HEX_LOWER);
         text = rk_slice_from(text, plain_size + 1);
     }
+    rk_buf_append_slice(buf, text);
 }

@@ -36,13 +36,10 @@ static struct rk_json_span *span_of(const struct check *check, const struct leve
 
 static enum rk_status check_string(struct check *check, bool *has_escapes)
 {
-    const uint8_t *at = rk_json_short_end(check->at + 1, check->end);
+    const uint8_t *at = rk_json_short_end(check->at + 1, check->end), *from = at;
     *has_escapes = false;
     for (;;) {
-        struct rk_slice part = rk_slice_of(at, (size_t)(check->end - at));
-        part.size = rk_slice_plain_size(part);
-        if (!rk_slice_is_utf8(part)) return RK_EINVAL;
-        at += part.size;
+        at += rk_slice_plain_size(rk_slice_of(at, (size_t)(check->end - at)));
         if (at == check->end || (*at != '"' && *at != '\\')) return RK_EINVAL;
         if (*at == '"') break;
         size_t size = rk_json_escape_size(at, check->end);
@@ -50,6 +47,7 @@ static enum rk_status check_string(struct check *check, bool *has_escapes)
         *has_escapes = true;
         at += size;
     }
+    if (!rk_slice_is_utf8(rk_slice_of(from, (size_t)(at - from)))) return RK_EINVAL;
     check->at = at + 1;
     struct rk_json *json = check->json;
     if (*has_escapes && json->decoded == NULL) json->decoded = rk_malloc(json->text.size);

@@ -1,6 +1,11 @@
 /* Strings of a JSON text: their escapes and what they stand for. */
 #include "api/encoding/json.h"
 
+/* What a backslash and one character stand for; 0: nothing. */
+static const uint8_t unescaped[256] = {
+    ['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+    ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+
 /* Of backslash, u and four digits; -1: it is something else. */
 static int32_t unit_at(const uint8_t *at, const uint8_t *end)
 {
@@ -23,7 +28,7 @@ static bool is_low(int32_t unit)
 size_t rk_json_escape_size(const uint8_t *at, const uint8_t *end)
 {
     if (end - at < 2) return 0;
-    if (at[1] != 'u') return at[1] != 0 && strchr("\"\\/bfnrt", at[1]) != NULL ? 2 : 0;
+    if (at[1] != 'u') return unescaped[at[1]] != 0 ? 2 : 0;
     int32_t unit = unit_at(at, end);
     if (unit < 0 || is_low(unit)) return 0;
     if (!is_high(unit)) return 6;
@@ -49,10 +54,8 @@ static size_t put_utf8(uint8_t *out, uint32_t code)
 /* No escape is shorter than what it stands for. */
 static size_t put_escaped(uint8_t *out, const uint8_t *at, size_t size)
 {
-    static const char names[] = "bfnrt", bytes[] = "\b\f\n\r\t";
     if (size == 2) {
-        const char *name = strchr(names, at[1]);
-        out[0] = name != NULL ? (uint8_t)bytes[name - names] : at[1];
+        out[0] = unescaped[at[1]];
         return 1;
     }
     uint32_t code = (uint32_t)unit_at(at, at + 6);

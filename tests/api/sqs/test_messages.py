@@ -141,7 +141,7 @@ def test_attributes_keep_their_types_and_have_checksums(queue):
 
 def test_invalid_requests_get_the_errors_of_aws(queue, fifo):
     assert error_of(queue.send, "").code == "MissingParameter"
-    for body in ("a\0", "a\x0b", "a\uffff"):
+    for body in ("a\0", "a\x0b", "a\uffff", "a" * 300 + "\x1f" + "\n" * 300, "\ufffe" + "a" * 300):
         assert error_of(queue.send, body).code == "InvalidMessageContents"
     bad_attributes = [{name: text("v")} for name in ("aWs.x", ".a", "a..b", "a b", "§", "n" * 257)]
     bad_attributes += [{"a": value} for value in (

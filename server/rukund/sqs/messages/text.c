@@ -11,22 +11,25 @@ int rk_sqs_quote_size(struct rk_slice text)
     return size;
 }
 
-static bool is_forbidden_control(uint8_t byte)
+/* 1 for a forbidden control character, and 0x80 for a byte that is not ASCII. */
+static uint8_t marks_of(uint8_t byte)
 {
-    return byte < ' ' && byte != '\t' && byte != '\n' && byte != '\r';
+    return ((byte < ' ') & (byte != '\t') & (byte != '\n') & (byte != '\r')) |
+           (byte & 0x80);
 }
 
 bool rk_sqs_is_text(struct rk_slice text)
 {
-    /* This loop has no branch, so the compiler can vectorize it. */
-    uint8_t controls = 0, high_bits = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        controls |= text.data[i] < ' ';
-        high_bits |= text.data[i];
-    }
-    for (size_t i = 0; controls != 0 && i < text.size; i++)
-        if (is_forbidden_control(text.data[i])) return false;
-    if (high_bits < 0x80) return true;
+    enum { BLOCK = 256 }; /* at -O2, GCC vectorizes only loops of a constant length */
+    uint8_t marks = 0;
+    size_t at = 0;
+    for (; text.size - at >= BLOCK; at += BLOCK)
+        for (size_t i = 0; i < BLOCK; i++)
+            marks |= marks_of(text.data[at + i]);
+    for (; at < text.size; at++)
+        marks |= marks_of(text.data[at]);
+    if ((marks & 1) != 0) return false;
+    if (marks == 0) return true;
     if (!rk_slice_is_utf8(text)) return false;
     for (size_t i = 0; i + 2 < text.size; i++) /* U+FFFE and U+FFFF */
         if (text.data[i] == 0xef && text.data[i + 1] == 0xbf && text.data[i + 2] >= 0xbe)
