@@ -69,6 +69,23 @@ static inline void rk_tree_insert(struct rk_tree *tree, struct rk_tree_node *nod
     *left = *right = NULL;
 }
 
+/* Adds a member whose key is above all others. *finger is NULL, or a member that has no
+ * higher key among its ancestors, so that the walk can start there instead of at the root.
+ * The caller clears it when that member leaves, and when it calls rk_tree_insert. */
+static inline void rk_tree_append(struct rk_tree *tree, struct rk_tree_node **finger,
+                                  struct rk_tree_node *node)
+{
+    /* About one member in 16 becomes the finger. */
+    const uint64_t priority = rk_tree_priority(node), high = UINT64_MAX / 16 * 15;
+    bool is_below = *finger != NULL && rk_tree_priority(*finger) > priority;
+    struct rk_tree_node **at = is_below ? &(*finger)->right : &tree->root;
+    while (*at != NULL && rk_tree_priority(*at) > priority)
+        at = &(*at)->right;
+    *node = (struct rk_tree_node){.left = *at};
+    *at = node;
+    if (!is_below || priority >= high) *finger = node;
+}
+
 /* The node must be in the tree. */
 static inline void rk_tree_remove(struct rk_tree *tree, struct rk_tree_node *node,
                                   rk_tree_key_of key_of)

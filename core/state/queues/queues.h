@@ -110,7 +110,9 @@ struct rk_topic {
     /* By order. Purged ones come first: they are counted nowhere, but block their groups.
      */
     struct rk_tree messages;
-    struct rk_map groups; /* struct rk_order_group by digest */
+    struct rk_tree_node *finger; /* see rk_tree_append */
+    uint64_t highest_order;      /* that `messages` has had */
+    struct rk_map groups;        /* struct rk_order_group by digest */
     struct {
         struct rk_tree runs;   /* spans of orders */
         struct rk_tree groups; /* struct rk_cold_key by digest and order */

@@ -73,7 +73,13 @@ enum rk_status rk_order_insert(struct rk_message *message)
         rk_tree_insert(&topic->dead_letters, &dead_letter_of(message)->node,
                        dead_letter_key);
     }
-    rk_tree_insert(&topic->messages, &message->topic_node, topic_key);
+    if (message->order > topic->highest_order) {
+        topic->highest_order = message->order;
+        rk_tree_append(&topic->messages, &topic->finger, &message->topic_node);
+    } else {
+        topic->finger = NULL;
+        rk_tree_insert(&topic->messages, &message->topic_node, topic_key);
+    }
     return RK_OK;
 }
 
@@ -81,6 +87,7 @@ void rk_order_remove(struct rk_message *message)
 {
     struct rk_topic *topic = message->topic;
     struct rk_order_group *group = message->group;
+    if (topic->finger == &message->topic_node) topic->finger = NULL;
     rk_tree_remove(&topic->messages, &message->topic_node, topic_key);
     if (message->source_size != 0)
         rk_tree_remove(&topic->dead_letters, &dead_letter_of(message)->node,
@@ -95,6 +102,7 @@ void rk_order_remove(struct rk_message *message)
 
 void rk_order_relink(struct rk_message *to, struct rk_message *from)
 {
+    to->topic->finger = NULL;
     rk_relink_tree(&to->topic->messages, &to->topic_node, &from->topic_node, topic_key);
     if (to->group != NULL)
         rk_relink_tree(&to->group->messages, &to->group_node, &from->group_node, group_key);

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -109,11 +110,49 @@ static void test_a_queue_keeps_it_shallow(void **state)
     assert_null(tree.root);
 }
 
+static void check_same_shape(const struct rk_tree_node *node, const struct item *expected)
+{
+    for (; node != NULL; node = node->right) {
+        const struct item *item = RK_CONTAINER_CONST(node, struct item, node);
+        assert_memory_equal(node, &expected[item - items].node, sizeof(*node));
+        check_same_shape(node->left, expected);
+    }
+}
+
+static void test_appending_builds_the_same_tree(void **state)
+{
+    static struct item inserted[MANY];
+    struct rk_tree trees[2] = {{0}};
+    (void)state;
+    for (int is_append = 0; is_append <= 1; is_append++) {
+        struct rk_tree *tree = &trees[is_append];
+        struct rk_tree_node *finger = NULL;
+        struct rk_random random;
+        rk_random_init(&random, 2);
+        for (uint32_t i = 0; i < MANY; i++) {
+            items[i] = (struct item){.value = i, .is_in = true};
+            if (is_append)
+                rk_tree_append(tree, &finger, &items[i].node);
+            else
+                rk_tree_insert(tree, &items[i].node, key_of);
+            struct item *gone = &items[i - rk_random_below(&random, i < FEW ? i + 1 : FEW)];
+            if (!gone->is_in || i % 3 != 0) continue;
+            if (finger == &gone->node) finger = NULL;
+            rk_tree_remove(tree, &gone->node, key_of);
+            gone->is_in = false;
+        }
+        if (!is_append) memcpy(inserted, items, sizeof(items));
+    }
+    assert_ptr_equal(trees[1].root, trees[0].root);
+    check_same_shape(trees[1].root, inserted);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_agrees_with_a_scan),
         cmocka_unit_test(test_a_queue_keeps_it_shallow),
+        cmocka_unit_test(test_appending_builds_the_same_tree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
