@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
-#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,10 +40,12 @@ static struct {
     struct rk_log log;
     char data[4 * PATH_MAX + 3]; /* absolute, and quoted for a shell */
     struct sigaction former[SIGNAL_COUNT];
-    pthread_t thread;
-    bool has_thread;
-    sem_t stop;
+    clockid_t loop_clock; /* the CPU time of the loop's thread */
+    uint64_t slow;        /* what SLOT_SLOW holds */
 } watch;
+
+/* Keeps the thread away from `watch` once rk_crash_loop_stop has run. */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static uint64_t current_entry(void)
 {
@@ -114,17 +115,22 @@ static void handlers_install(void)
         (void)sigaction(fatal_signals[i], &action, &watch.former[i]);
 }
 
+/* Between entries, it sleeps on the loop's CPU clock, so an idle node hardly wakes it. */
 static void *record_slow_entries(void *context)
 {
-    uint64_t seen = 0, recorded = 0;
+    uint64_t seen = 0;
     (void)context;
-    while (sem_trywait(&watch.stop) != 0) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
-        uint64_t entry = current_entry(), slow = entry == seen ? entry : 0;
-        if (slow != recorded && slot_write(SLOT_SLOW, slow)) recorded = slow;
+    for (bool is_watching = true; is_watching;) {
+        (void)clock_nanosleep(seen != 0 ? CLOCK_MONOTONIC : watch.loop_clock, 0,
+                              &(struct timespec){.tv_nsec = POLL_NS}, NULL);
+        (void)pthread_mutex_lock(&mutex);
+        is_watching = watch.applying != NULL;
+        uint64_t entry = is_watching ? current_entry() : 0;
+        uint64_t slow = entry == seen ? entry : 0;
+        if (slow != watch.slow && slot_write(SLOT_SLOW, slow)) watch.slow = slow;
         seen = entry;
+        (void)pthread_mutex_unlock(&mutex);
     }
-    if (recorded != 0) (void)slot_write(SLOT_SLOW, 0);
     return NULL;
 }
 
@@ -177,19 +183,21 @@ void rk_crash_loop_watch(struct rk_log *log, const char *data, const uint64_t *a
                      RK_LOG_TEXT("file", path), RK_LOG_TEXT("reason", strerror(errno)));
     watch.applying = applying;
     handlers_install();
-    (void)sem_init(&watch.stop, 0, 0);
-    watch.has_thread =
-        rk_thread_start(&watch.thread, "crash-watch", record_slow_entries, NULL);
+    pthread_t thread;
+    if (pthread_getcpuclockid(pthread_self(), &watch.loop_clock) == 0 &&
+        rk_thread_start(&thread, "crash-watch", record_slow_entries, NULL))
+        (void)pthread_detach(thread);
 }
 
 void rk_crash_loop_stop(void)
 {
     if (watch.applying == NULL) return;
-    (void)sem_post(&watch.stop);
-    if (watch.has_thread) (void)pthread_join(watch.thread, NULL);
-    (void)sem_destroy(&watch.stop);
     handlers_restore();
+    (void)pthread_mutex_lock(&mutex);
     watch.applying = NULL;
+    if (watch.slow != 0) (void)slot_write(SLOT_SLOW, 0);
+    watch.slow = 0;
+    (void)pthread_mutex_unlock(&mutex);
     if (watch.fd >= 0) (void)close(watch.fd);
     rk_log_fini(&watch.log);
 }
