@@ -250,6 +250,21 @@ enum rk_status rk_raft_tick(struct rk_raft *raft)
     return RK_OK;
 }
 
+void rk_raft_hasten_heartbeat(struct rk_raft *raft)
+{
+    raft->heartbeat_elapsed = raft->options.heartbeat_tick;
+}
+
+bool rk_raft_can_rest(const struct rk_raft *raft, uint32_t ticks)
+{
+    if (rk_raft_waits_for_disk(raft)) return false;
+    if (raft->role == RK_RAFT_LEADER)
+        return raft->transferee == RK_RAFT_NONE &&
+               rk_raft_committed(raft) == rk_raft_last_index(raft);
+    return raft->leader != RK_RAFT_NONE && !raft->is_early_armed &&
+           raft->election_elapsed + ticks < biased_timeout(raft);
+}
+
 /* Rules on terms, before the message is looked at. False: it is dealt with. */
 static bool pass_term(struct rk_raft *raft, const struct rk_raft_message *message)
 {

@@ -324,6 +324,10 @@ void rk_raft_free(struct rk_raft *raft);
 
 /* One tick of time passed. RK_ENOMEM: the tick counted, what was due is tried next time. */
 enum rk_status rk_raft_tick(struct rk_raft *raft);
+/* Makes a leader's next tick send heartbeats, so that several groups can share a frame. */
+void rk_raft_hasten_heartbeat(struct rk_raft *raft);
+/* Whether so many ticks may be given late and at once: only heartbeats depend on them. */
+bool rk_raft_can_rest(const struct rk_raft *raft, uint32_t ticks);
 
 /* A message from a peer, already checked to be of this cluster and group. Unfit messages
  * are ignored as if lost.

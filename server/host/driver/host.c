@@ -293,13 +293,31 @@ const uint64_t *rk_host_applying(const struct rk_host *host)
 
 /* --- time ---------------------------------------------------------------------------- */
 
+static uint64_t work_count(const struct rk_loop *loop)
+{
+    return loop->metrics.calls + loop->metrics.batches;
+}
+
+/* A node that has had no request and no log write for a heartbeat interval skips the ticks
+ * before the next heartbeat. It gets them all at once when it wakes. */
+static uint64_t rest_ms(const struct rk_host *host)
+{
+    const struct rk_loop *loop = &host->loop;
+    bool can_rest = work_count(loop) == host->earlier_work_count && loop->is_running &&
+                    rk_wal_batch_is_empty(loop->filling) &&
+                    rk_shard_can_rest(host->shard, loop->heartbeat_ms / loop->tick_ms);
+    return can_rest ? rk_excess(host->beat_ms, host->ticked_ms + loop->tick_ms) : 0;
+}
+
 /* Work of each heartbeat, and of each second. */
 static void beat(struct rk_host *host)
 {
     const struct rk_loop *loop = &host->loop;
     uint64_t now = rk_loop_now(loop);
     if (now < host->beat_ms) return;
-    host->beat_ms = now + loop->heartbeat_ms;
+    host->beat_ms = host->ticked_ms + loop->heartbeat_ms / loop->tick_ms * loop->tick_ms;
+    host->earlier_work_count = host->beat_work_count;
+    host->beat_work_count = work_count(loop);
     rk_files_restore_log(host->files);
     bool takes_part = loop->is_running && !rk_node_is_removed(host->node);
     if (takes_part) {
@@ -342,7 +360,8 @@ void rk_host_tick(struct rk_host *host, struct rk_host_time now)
         /* After a pause of the whole process a follower first hears what came meanwhile. */
         if (ticks > 8) ticks = 8;
         if (loop->is_running)
-            rk_shard_tick(host->shard, rk_node_is_removed(host->node) ? 0 : ticks);
+            rk_shard_tick(host->shard, rk_node_is_removed(host->node) ? 0 : ticks,
+                          now.boot_ms >= host->beat_ms);
         if (!rk_wal_batch_is_empty(loop->filling)) loop->is_urgent = true;
     }
     beat(host);
@@ -354,7 +373,8 @@ uint64_t rk_host_next_tick(const struct rk_host *host)
     const struct rk_loop *loop = &host->loop;
     if (loop->is_dead) return UINT64_MAX;
     if (!loop->has_time || loop->has_more) return rk_loop_now(loop);
-    uint64_t next = loop->is_running ? host->ticked_ms + loop->tick_ms : host->beat_ms;
+    uint64_t next =
+        loop->is_running ? host->ticked_ms + loop->tick_ms + loop->rest_ms : host->beat_ms;
     uint64_t due = rk_shard_due_ms(host->shard);
     if (due < next) next = due;
     due = rk_node_due_ms(host->node);
@@ -472,6 +492,7 @@ void rk_host_emit(struct rk_host *host)
     loop->has_more |= rk_node_has_review(host->node) ||
                       (loop->is_running && rk_files_have_more(host->files));
     loop->metrics.calls_waiting = rk_shard_call_count(host->shard);
+    loop->rest_ms = rest_ms(host);
     rk_arena_reset(&loop->arena);
     rk_arena_reset(&loop->replies);
 }

@@ -27,7 +27,8 @@ struct rk_host {
 
     uint64_t ticked_ms; /* boot time up to which raft was ticked */
     uint64_t beat_ms;   /* boot time of the next work of each heartbeat */
-    uint64_t second_ms; /* and of each second */
+    uint64_t beat_work_count, earlier_work_count; /* at the last two heartbeats */
+    uint64_t second_ms;                           /* and of each second */
     uint64_t stop_ms;
     enum rk_host_level disk_level; /* from rk_host_set_level */
     bool has_memory_advice;        /* the error of rk_host_open says how much is needed */

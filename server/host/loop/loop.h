@@ -41,6 +41,7 @@ struct rk_loop {
 
     struct rk_host_time now;
     uint64_t started_ms; /* boot time at which it began to take part */
+    uint64_t rest_ms;    /* by which the last iteration has put off the next tick */
     bool has_time;
     bool is_running;            /* born or adopted: its groups take part */
     bool is_impaired;           /* see rk_member_is_impaired */

@@ -149,7 +149,7 @@ static enum rk_symptom find_symptom(struct rk_node *node, const struct rk_observ
     /* Shorter gaps are normal for a busy loop, but not for one that hardly runs. */
     bool is_starved = node->self->placement.cpu.used_permille < RK_STARVED_CPU_PERMILLE;
     uint64_t gap_ms = is_starved ? loop->tick_ms + slow_ms / RK_SLOW_DIVISOR : slow_ms;
-    if (now - node->iteration_ms >= gap_ms) return RK_SYMPTOM_THROTTLED;
+    if (now - node->iteration_ms >= gap_ms + loop->rest_ms) return RK_SYMPTOM_THROTTLED;
     if (loop->is_snapshot_hung ||
         (loop->writing != NULL &&
          (loop->last_write_ms >= slow_ms || now - loop->writing_ms >= slow_ms)))
