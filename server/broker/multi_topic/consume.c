@@ -30,6 +30,8 @@ static void take_init(struct rk_request *out, char client[static RK_BROKER_CLIEN
     RK_SET(out, MAX);
     out->visibility_ms = original->visibility_ms;
     if (RK_HAS(original, VISIBILITY_MS)) RK_SET(out, VISIBILITY_MS);
+    out->order = original->order;
+    if (takes_turns(source->consume)) RK_SET(out, ORDER);
     out->group_batch = original->group_batch;
     out->details = original->details;
     out->report_failures = original->report_failures;
@@ -222,8 +224,5 @@ void rk_multi_topic_advance(struct consume *consume)
         finish(consume);
         return;
     }
-    for (uint32_t i = 0; i < consume->source_count; i++)
-        if (consume->sources[i].request_id == 0 && !consume->sources[i].is_blocked &&
-            !rk_multi_topic_watch(&consume->sources[i], consume->wait_end_ms - now))
-            return;
+    rk_multi_topic_watch(consume, consume->wait_end_ms - now);
 }

@@ -11,6 +11,7 @@
 #define RK_BROKER_MULTI_TOPIC_H
 
 #include "api/log/kept.h"
+#include "api/table.h"
 #include "base/containers/list.h"
 #include "base/containers/map.h"
 #include "broker/module.h"
@@ -38,6 +39,8 @@ struct source {
     struct consume *consume;
     struct rk_slice topic;
     uint64_t topic_hash;
+    uint32_t group;             /* 0 in Redis */
+    uint32_t turn;              /* its index in consume->turns */
     uint64_t request_id;        /* of the watch or consume in flight, or 0 */
     uint64_t ready;             /* messages that it is believed to have */
     uint64_t size;              /* that a message is expected to have; 0: unknown */
@@ -60,15 +63,17 @@ struct consume {
     struct rk_request request;
     uint64_t wait_end_ms, deadline_ms;
     uint64_t list_hash, history;
-    uint32_t first;     /* the source at which the order starts */
+    uint32_t first;     /* the turn at which the order starts */
     struct rk_buf list; /* of the topics, as the last probe has sent it */
     bool owes_seq;      /* Redis has yet to learn that this request takes messages */
+    bool is_by_group;   /* one request can wait for several topics of a Raft group */
     uint32_t probes_open;
     uint32_t takes_open;
     uint64_t asked, asked_bytes; /* by those */
     struct rk_reply error;       /* the first one, which waits for them */
     uint32_t taken;
     uint64_t taken_bytes;
+    uint8_t turns[RK_CONSUME_TOPICS_MAX]; /* indexes of sources */
     uint32_t source_count;
     struct source sources[];
 };
@@ -107,11 +112,12 @@ bool rk_multi_topic_send(struct source *source, struct rk_request *request,
 /* One request covers all topics of a Raft group, or all in Redis. It can free the consume.
  */
 void rk_multi_topic_probe(struct consume *consume);
-/* False: the consume has failed and is freed. */
-bool rk_multi_topic_watch(struct source *source, uint64_t wait_ms);
+/* Watches the topics that are not watched yet. It can free the consume. */
+void rk_multi_topic_watch(struct consume *consume, uint64_t wait_ms);
 /* Records in Redis that this request takes messages, so that a retry looks for them. */
 void rk_multi_topic_store_seq(struct consume *consume);
 
+void rk_multi_topic_assign_turns(struct consume *consume);
 /* The topic to consume from now, and how many messages. NULL: there is none. */
 struct source *rk_multi_topic_choose(struct consume *consume, uint64_t *out_count);
 /* The order continues after the topic that had the last turn of the batch. */

@@ -13,6 +13,7 @@ static void add_sources(struct consume *consume, struct rk_strings topics)
 {
     enum { SLOTS = 4 * RK_CONSUME_TOPICS_MAX };
     const struct source *table[SLOTS] = {NULL};
+    const struct rk_broker *broker = consume->topics->broker;
     RK_ASSERT(topics.count <= RK_CONSUME_TOPICS_MAX);
     for (uint32_t i = 0; i < topics.count; i++) {
         uint64_t hash = rk_hash(topics.items[i]), at = hash % SLOTS;
@@ -24,6 +25,8 @@ static void add_sources(struct consume *consume, struct rk_strings topics)
         source->consume = consume;
         source->topic = topics.items[i];
         source->topic_hash = hash;
+        if (!rk_broker_has_store(broker))
+            source->group = rk_broker_group_of_topic(broker, source->topic);
         consume->list_hash = rk_hash_seeded(source->topic, consume->list_hash);
     }
 }
@@ -53,7 +56,11 @@ static struct consume *consume_new(struct topics *topics, uint64_t number,
         return NULL;
     }
     if (!RK_HAS(request, MAX)) consume->request.max = 1;
+    consume->is_by_group =
+        !rk_broker_has_store(topics->broker) &&
+        rk_machine_version(rk_broker_definitions(topics->broker)) >= RK_CONTROLS_VERSION;
     add_sources(consume, consume->request.topics);
+    rk_multi_topic_assign_turns(consume);
     return consume;
 }
 

@@ -1,7 +1,9 @@
 /* Chooses the next topic to consume from, and its share of the batch.
  *
  * In strict order, the first topic with messages fills the batch. Otherwise, each list of
- * topics has a cursor, so that the next request continues where this one stopped. */
+ * topics has a cursor, so that the next request continues where this one stopped. The
+ * topics of one Raft group have consecutive turns, so a batch and its acks involve few
+ * groups. */
 #include "broker/multi_topic/consume.h"
 
 #include "base/hash.h"
@@ -17,14 +19,30 @@ static struct cursor *cursor_of(const struct consume *consume)
     return cursor;
 }
 
+void rk_multi_topic_assign_turns(struct consume *consume)
+{
+    uint8_t next[RK_HOST_GROUPS_MAX + 2] = {0};
+    bool is_grouped = is_round_robin(consume);
+    for (uint32_t i = 0; is_grouped && i < consume->source_count; i++)
+        next[consume->sources[i].group + 1]++;
+    for (uint32_t group = 1; is_grouped && group <= RK_HOST_GROUPS_MAX; group++)
+        next[group] += next[group - 1];
+    for (uint32_t i = 0; i < consume->source_count; i++) {
+        struct source *source = &consume->sources[i];
+        source->turn = next[is_grouped ? source->group : 0]++;
+        consume->turns[source->turn] = (uint8_t)i;
+    }
+}
+
 static struct source *source_at(struct consume *consume, uint32_t turn)
 {
-    return &consume->sources[(consume->first + turn) % consume->source_count];
+    return &consume
+                ->sources[consume->turns[(consume->first + turn) % consume->source_count]];
 }
 
 static void cursor_pass(struct consume *consume, const struct source *source)
 {
-    cursor_of(consume)->next = (uint32_t)(source - consume->sources) + 1;
+    cursor_of(consume)->next = source->turn + 1;
 }
 
 void rk_multi_topic_pass_batch(struct consume *consume)

@@ -125,6 +125,19 @@ def test_a_retry_on_any_node_gets_the_same_messages(cluster, rpc):
     assert in_flight(rpc, topics) == 2
 
 
+def test_a_retry_of_a_long_poll_gets_the_same_messages(cluster, rpc):
+    """The leader looks for the earlier attempt under its read lease."""
+    topics = new_topics(20)
+    for topic in topics:
+        publish(rpc, topic, 3)
+    request = {"max": 5, "order": "round_robin", "wait_ms": 20000, "client": unique("c"), "seq": 1}
+    first = consume(rpc, topics, **request)
+    for node in 3 * list(cluster):
+        with node.connect() as other:
+            assert consume(other, topics, **request) == first
+    assert in_flight(rpc, topics) == len(first) == 5
+
+
 def test_topics_of_one_group_share_a_request_id(rpc):
     topics = [f"{{{unique('tag')}}}a"]
     topics.append(topics[0] + "b")

@@ -23,7 +23,7 @@ enum rk_call_state {
     RK_CALL_FORWARDED,   /* in member->forwarded */
     RK_CALL_PROPOSED,    /* in group->proposed: in the log, perhaps waiting there */
     RK_CALL_READING,     /* in a list of reads */
-    RK_CALL_PARKED,      /* in topic->parked */
+    RK_CALL_PARKED,      /* in the lines of its topics */
     RK_CALL_FILLING,     /* a cache.get whose key another caller fills: in its list */
     RK_CALL_MOVING,      /* cluster.transfer, until the leader changed; in group->moving */
     RK_CALL_GATHER,      /* in no list: its parts are */
@@ -33,6 +33,13 @@ enum rk_call_state {
 struct rk_reservation {
     uint64_t bytes, spillable_bytes, in_flight_bytes;
     uint32_t route_changes;
+};
+
+/* Where a parked call stands in the line of one topic. */
+struct rk_place {
+    struct rk_list link; /* in topic->parked */
+    struct rk_call *call;
+    struct rk_topic *topic;
 };
 
 struct rk_call {
@@ -49,7 +56,9 @@ struct rk_call {
     struct rk_member *target; /* the node to which it was forwarded */
     struct rk_crowd *crowd;   /* that waits for the same; NULL: it does not wait */
     struct rk_lane *lane;     /* gave client and seq; NULL: the caller did */
-    struct rk_topic *topic;   /* a consume that is parked or in the log */
+    struct rk_topic *topic;   /* of a consume that is in the log */
+    struct rk_place *places;  /* while it is parked: `place`, or an array that it owns */
+    struct rk_place place;
     struct rk_gather *gather; /* what this is a part of, or its own if GATHER */
     struct rk_call *next_free;
     uint64_t number; /* the caller's; 0: the host's own call, a part, or a forwarded one */
@@ -81,8 +90,10 @@ struct rk_call {
     uint32_t part;                     /* of gather */
     uint32_t sends;    /* times that it was sent or appended with unknown outcome */
     uint32_t forwards; /* times that it was sent to a leader */
-    uint8_t op;        /* enum rk_op */
-    uint8_t state;     /* enum rk_call_state */
+    uint8_t place_count;
+    uint8_t wait_count; /* in shard->waiting: one per topic of a watch */
+    uint8_t op;         /* enum rk_op */
+    uint8_t state;      /* enum rk_call_state */
     uint8_t client_size;
     uint8_t caller_size;
     bool has_oversized_result; /* why an ack was rejected: its job set can never fit */
@@ -101,6 +112,8 @@ struct rk_call {
     bool in_log;       /* a consume counted in topic->in_log */
     bool has_node_id;  /* client and seq are those of a lane, here or at its origin */
     bool is_probe;     /* a consume being confirmed to find nothing */
+    bool is_turn;      /* a consume on behalf of one whose topics take turns */
+    bool is_hint;      /* a watch of several topics that waits; it needs no read round */
     bool is_fill;      /* a cache.get that may fill: the leader decides */
     bool is_relayed;   /* of another node, which this one only passes on */
     bool was_relayed;  /* by way of another node: it may reach a leader late */

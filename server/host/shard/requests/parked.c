@@ -1,8 +1,11 @@
 #include "host/shard/shard_internal.h"
 
+#include "api/table.h"
+
 /* Consumes that wait stand here, at the leader, and cost the log nothing: one is proposed
  * when its topic has a message for it. A watch (internal.topic_watch) waits in the same
- * line. When its turn comes, a message is reserved for the consume that it leads to. */
+ * line, or in those of several topics at once. When its turn comes, a message is reserved
+ * for the consume that it leads to. */
 
 enum { IDLE_TOPICS_MAX = 1024, RESERVE_MS = 100 };
 
@@ -53,22 +56,30 @@ bool rk_call_may_repeat(const struct rk_call *call)
 static void into_log(struct rk_call *call, struct rk_topic *topic)
 {
     topic->in_log++;
+    rk_call_unpark(call);
     call->topic = topic;
     call->in_log = true;
     call->was_asked = true;
     rk_call_propose(call);
 }
 
-static void park(struct rk_call *call, struct rk_topic *topic)
+/* `places` has room for all topics that the call will join. */
+static void park(struct rk_call *call, struct rk_place *places)
 {
-    call->topic = topic;
+    call->places = places;
     call->state = RK_CALL_PARKED;
     rk_list_remove(&call->link);
-    rk_list_push_back(&topic->parked, &call->link);
     rk_list_push_back(&call->group->parked, &call->parked_link);
-    topic->parked_count++;
     rk_call_wake_at(call,
                     call->wait_ms < call->deadline_ms ? call->wait_ms : call->deadline_ms);
+}
+
+static void join(struct rk_call *call, struct rk_topic *topic)
+{
+    struct rk_place *place = &call->places[call->place_count++];
+    *place = (struct rk_place){.call = call, .topic = topic};
+    rk_list_push_back(&topic->parked, &place->link);
+    topic->parked_count++;
 }
 
 static uint64_t ready_for(const struct rk_group *group, const struct rk_topic *topic)
@@ -122,7 +133,8 @@ void rk_call_consume(struct rk_call *call, struct rk_slice name)
     if (rk_list_is_empty(&topic->parked) && ready_for(group, topic) > 0) {
         into_log(call, topic);
     } else if (waits && !may_have_response(call)) {
-        park(call, topic);
+        park(call, &call->place);
+        join(call, topic);
     } else if (call->is_probe || needs_log(call, name)) {
         into_log(call, topic);
     } else {
@@ -162,40 +174,101 @@ static uint64_t unclaimed_count(const struct rk_group *group, struct rk_slice na
     return rk_excess(ready_for(group, topic), topic->parked_count);
 }
 
-static void report_topics(struct rk_call *call, const struct rk_request *request)
+struct listed {
+    struct rk_slice name, client;
+};
+
+/* The next topic of a watch's list. False: there is none. */
+static bool read_listed(struct listed *out, struct rk_reader *in)
 {
-    struct rk_group *group = call->group;
-    struct rk_reply reply;
-    struct rk_reader in;
-    struct rk_buf out;
-    rk_buf_init(&out);
-    rk_reader_init(&in, request->value.bytes);
-    while (rk_reader_left(&in) > 0) {
-        struct rk_slice name = rk_read_blob(&in);
-        struct rk_slice client = rk_read_blob(&in);
-        if (in.is_failed || client.size > RK_CLIENT_NAME_MAX) break;
-        uint64_t count = unclaimed_count(group, name);
-        rk_buf_varint(&out, count);
-        rk_buf_varint(&out, has_reached_log(group, client, request->target_seq));
-        rk_buf_varint(&out, count > 0 ? rk_machine_next_size(group->machine, name) : 0);
-    }
-    if (rk_buf_check(&out) == RK_OK) {
-        rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
-        reply.value = (struct rk_value){rk_buf_slice(&out), RK_ENCODING_RAW};
-        rk_call_answer(call, &reply);
-    } else {
-        rk_call_fail(call, RK_ENOMEM, "out of memory");
-    }
-    rk_buf_fini(&out);
+    if (rk_reader_left(in) == 0) return false;
+    out->name = rk_read_blob(in);
+    out->client = rk_read_blob(in);
+    return !in->is_failed && out->client.size <= RK_CLIENT_NAME_MAX;
 }
 
-void rk_call_watch(struct rk_call *call, const struct rk_request *request)
+uint32_t rk_watch_topic_count(const struct rk_request *request)
+{
+    struct rk_reader in;
+    struct listed listed;
+    uint32_t count = 0;
+    rk_reader_init(&in, request->value.bytes);
+    while (count < RK_CONSUME_TOPICS_MAX && read_listed(&listed, &in))
+        count++;
+    return count;
+}
+
+static void park_on_topics(struct rk_call *call, const struct rk_request *request)
+{
+    struct rk_reader in;
+    struct listed listed;
+    uint32_t count = rk_watch_topic_count(request);
+    struct rk_place *places = rk_calloc(count + 1, sizeof(*places));
+    if (places != NULL) park(call, places);
+    rk_reader_init(&in, request->value.bytes);
+    while (places != NULL && call->place_count < count && read_listed(&listed, &in)) {
+        struct rk_topic *topic = topic_make(call->group, listed.name);
+        if (topic == NULL) break;
+        join(call, topic);
+    }
+    if (call->place_count < count) rk_call_fail(call, RK_ENOMEM, "out of memory");
+}
+
+/* `woken` is the topic in whose line the watch was first, or NULL. False without memory. */
+static bool report_topics(struct rk_reply *out, struct rk_group *group,
+                          const struct rk_request *request, const struct rk_topic *woken)
+{
+    struct rk_reader in;
+    struct listed listed;
+    struct rk_buf *lines = &group->loop->scratch;
+    rk_host_reply_init(out, RK_OP_TOPIC_WATCH);
+    rk_buf_reset(lines);
+    rk_reader_init(&in, request->value.bytes);
+    while (read_listed(&listed, &in)) {
+        /* The watch's turn has reserved one message of the woken topic. */
+        uint64_t count = woken != NULL && rk_slice_is_equal(listed.name, woken->node.key)
+                             ? ready_for(group, woken) + 1
+                             : unclaimed_count(group, listed.name);
+        /* A watch that waits may be served in the middle of a suspended entry. */
+        bool has_size = count > 0 && request->wait_ms == 0;
+        rk_buf_varint(lines, count);
+        rk_buf_varint(lines, has_reached_log(group, listed.client, request->target_seq));
+        rk_buf_varint(lines,
+                      has_size ? rk_machine_next_size(group->machine, listed.name) : 0);
+        out->count += count;
+    }
+    if (rk_buf_check(lines) != RK_OK) return false;
+    out->value = (struct rk_value){
+        rk_arena_copy(&group->loop->replies, rk_buf_slice(lines)), RK_ENCODING_RAW};
+    return out->value.bytes.size == lines->size;
+}
+
+/* Nodes of earlier versions do not hold back their takes; see read_lease.c. */
+bool rk_group_probe_now(struct rk_reply *out, struct rk_group *group,
+                        const struct rk_request *request)
+{
+    return request->consistency == RK_CONSISTENCY_POSITION && rk_read_lease_covers(group) &&
+           rk_machine_version(group->machine) >= RK_CONTROLS_VERSION &&
+           group->orphan_index <= rk_machine_index(group->machine) &&
+           rk_machine_suspended(group->machine) == 0 &&
+           report_topics(out, group, request, NULL);
+}
+
+static void watch_topics(struct rk_call *call, const struct rk_request *request,
+                         const struct rk_topic *woken)
+{
+    struct rk_reply reply;
+    if (!report_topics(&reply, call->group, request, woken))
+        rk_call_fail(call, RK_ENOMEM, "out of memory");
+    else if (reply.count == 0 && call->wait_ms > rk_loop_now(call->group->loop))
+        park_on_topics(call, request);
+    else
+        rk_call_answer(call, &reply);
+}
+
+static void watch_topic(struct rk_call *call, const struct rk_request *request)
 {
     struct rk_group *group = call->group;
-    if (RK_HAS(request, VALUE)) {
-        report_topics(call, request);
-        return;
-    }
     struct rk_topic *topic = topic_make(group, request->topic);
     struct rk_reply reply;
     if (topic == NULL) {
@@ -206,24 +279,46 @@ void rk_call_watch(struct rk_call *call, const struct rk_request *request)
     reply.count = unclaimed_count(group, request->topic);
     reply.found = has_reached_log(group, request->target_client, request->target_seq);
     if (reply.count == 0 && !reply.found && call->wait_ms > rk_loop_now(group->loop)) {
-        park(call, topic);
+        park(call, &call->place);
+        join(call, topic);
         return;
     }
     topic_release(group, topic);
     rk_call_answer(call, &reply);
 }
 
+static void watch(struct rk_call *call, struct rk_topic *woken)
+{
+    struct rk_request request;
+    enum rk_status status = rk_request_decode(&request, rk_buf_slice(&call->request),
+                                              &call->group->loop->arena);
+    if (status != RK_OK)
+        rk_call_fail(call, status, "internal error: cannot decode the pending request");
+    else if (RK_HAS(&request, VALUE))
+        watch_topics(call, &request, woken);
+    else
+        watch_topic(call, &request);
+}
+
+void rk_call_watch(struct rk_call *call)
+{
+    watch(call, NULL);
+}
+
 void rk_call_unpark(struct rk_call *call)
 {
-    struct rk_topic *topic = call->topic;
     if (call->state != RK_CALL_PARKED) return;
     call->state = RK_CALL_ROUTING;
-    call->topic = NULL;
-    rk_list_remove(&call->link);
     rk_list_remove(&call->parked_link);
-    topic->parked_count--;
+    while (call->place_count > 0) {
+        struct rk_place *place = &call->places[--call->place_count];
+        rk_list_remove(&place->link);
+        place->topic->parked_count--;
+        topic_release(call->group, place->topic);
+    }
+    if (call->places != &call->place) rk_free(call->places);
+    call->places = NULL;
     rk_call_wake_at(call, call->deadline_ms);
-    topic_release(call->group, topic);
 }
 
 static void wake(struct rk_group *group, struct rk_topic *topic)
@@ -270,7 +365,11 @@ static void wake_watch(struct rk_call *call, struct rk_topic *topic)
     rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
     reply.count = ready_for(call->group, topic);
     reserve(call->group, topic);
-    rk_call_answer(call, &reply);
+    rk_call_unpark(call);
+    if (call->is_hint)
+        watch(call, topic);
+    else
+        rk_call_answer(call, &reply);
 }
 
 void rk_group_topics_wake(struct rk_group *group)
@@ -284,7 +383,8 @@ void rk_group_topics_wake(struct rk_group *group)
             continue;
         }
         if (!rk_group_may_step(group, &group->wakes_left)) break;
-        struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
+        struct rk_call *call =
+            RK_CONTAINER(topic->parked.next, struct rk_place, link)->call;
         if (call->op == RK_OP_TOPIC_WATCH) {
             wake_watch(call, topic);
             continue;
@@ -295,9 +395,6 @@ void rk_group_topics_wake(struct rk_group *group)
             rk_call_route(call); /* where it waits for memory or is rejected */
             continue;
         }
-        rk_list_remove(&call->parked_link);
-        topic->parked_count--;
-        rk_call_wake_at(call, call->deadline_ms);
         into_log(call, topic);
     }
     if (group->batch_calls > 0) rk_group_propose(group);

@@ -203,6 +203,9 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->is_bulk = request->is_bulk;
     call->is_simple = rk_request_is_simple(request);
     call->is_fill = rk_request_is_fill(request);
+    call->is_turn = call->op == RK_OP_QUEUE_CONSUME && request->order != RK_ORDER_STRICT;
+    call->is_hint =
+        call->op == RK_OP_TOPIC_WATCH && call->has_wait && RK_HAS(request, VALUE);
     call->state = RK_CALL_ROUTING;
     rk_list_init(&call->link);
     rk_list_init(&call->unarmed_link);
@@ -313,7 +316,9 @@ void rk_shard_calls_free(struct rk_shard *shard)
     rk_heap_fini(&shard->timers); /* it marks its members */
     for (uint32_t i = 0; i < shard->call_slot_count; i++) {
         struct rk_call *call = slot_at(shard, i)->call;
-        if (call != NULL) rk_buf_fini(&call->request);
+        if (call == NULL) continue;
+        if (call->places != &call->place) rk_free(call->places);
+        rk_buf_fini(&call->request);
         rk_free(call);
     }
     for (uint32_t i = 0; i < shard->lane_count; i++)

@@ -4,7 +4,10 @@
  * sent. A successor can be elected at any moment afterwards, because elections need not
  * wait for a timeout. Instead, every node that learns of a new term holds back its
  * acknowledgements of cache writes for longer than a lease lasts. A former leader therefore
- * misses no acknowledged write while its lease runs. Locks and queues are not held back.
+ * misses no acknowledged write while its lease runs.
+ *
+ * A consume whose topics take turns uses the lease to look for an earlier attempt, so its
+ * takes are held back too. Locks and other queue requests are not.
  *
  * Both periods are measured by the boot clock. The margin between them allows for clocks
  * whose rates differ by a fifth. */
@@ -74,4 +77,10 @@ bool rk_read_lease_holds(const struct rk_call *call)
 {
     return rk_loop_now(call->group->loop) < call->group->lease.hold_until_ms &&
            call->is_write && rk_op_info((enum rk_op)call->op)->names == RK_NAMES_CACHE;
+}
+
+bool rk_read_lease_holds_take(const struct rk_call *call)
+{
+    return call->is_turn &&
+           rk_loop_now(call->group->loop) < call->group->lease.hold_until_ms;
 }

@@ -66,17 +66,23 @@ static bool is_unborn(const struct rk_group *group)
     return rk_machine_history(group->machine) == 0;
 }
 
+static bool query_now(struct rk_reply *out, struct rk_group *group, uint64_t number,
+                      const struct rk_request *request)
+{
+    if (rk_op_info(request->op)->effect == RK_EFFECT_LEADER)
+        return request->op == RK_OP_TOPIC_WATCH && rk_group_probe_now(out, group, request);
+    if (rk_keeper_owns(group, request->op) || is_unborn(group)) return false;
+    if (rk_request_is_fill(request) && !rk_fill_is_done(group, request)) return false;
+    return needs_no_round(group, request) &&
+           query(group, query_id(number, NULL), request, out);
+}
+
 bool rk_group_read_now(struct rk_group *group, uint64_t number,
                        const struct rk_request *request)
 {
     struct rk_loop *loop = group->loop;
     struct rk_reply reply;
-    if (rk_op_info(request->op)->effect == RK_EFFECT_LEADER ||
-        rk_keeper_owns(group, request->op) || is_unborn(group))
-        return false;
-    if (rk_request_is_fill(request) && !rk_fill_is_done(group, request)) return false;
-    if (!needs_no_round(group, request)) return false;
-    if (!query(group, query_id(number, NULL), request, &reply)) return false;
+    if (!query_now(&reply, group, number, request)) return false;
     reply.position_group = group->id;
     reply.position_index = rk_machine_index(group->machine);
     reply.position_history = rk_machine_history(group->machine);
@@ -225,6 +231,10 @@ static void finish(struct rk_call *call)
         rk_call_consume_probed(call);
         return;
     }
+    if (call->op == RK_OP_TOPIC_WATCH) {
+        rk_call_watch(call);
+        return;
+    }
     if (call->is_fill) {
         rk_call_fill(call);
         return;
@@ -233,10 +243,6 @@ static void finish(struct rk_call *call)
         rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena);
     if (status != RK_OK) {
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
-        return;
-    }
-    if (call->op == RK_OP_TOPIC_WATCH) {
-        rk_call_watch(call, &request);
         return;
     }
     if (call->op == RK_OP_LIMIT_TAKE) {

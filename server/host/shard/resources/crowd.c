@@ -97,7 +97,7 @@ static bool join_reserve(struct rk_call *call, struct rk_slice client)
         return false;
     }
     crowd->count++;
-    shard->waiting++;
+    shard->waiting += call->wait_count;
     shard->reserve_count++;
     call->crowd = crowd;
     return true;
@@ -110,6 +110,7 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
     struct rk_loop *loop = call->group->loop;
     const char *field;
     if (request->wait_ms == 0) return RK_OK;
+    call->wait_count = call->is_hint ? (uint8_t)rk_watch_topic_count(request) : 1;
     struct rk_slice name = name_of(request, &field);
     struct rk_crowd *crowd = crowd_take(shard, field[0], name);
     if (crowd == NULL) return RK_ENOMEM;
@@ -143,7 +144,7 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
         return RK_EBUSY;
     }
     crowd->count++;
-    shard->waiting++;
+    shard->waiting += call->wait_count;
     call->crowd = crowd;
     return RK_OK;
 }
@@ -154,7 +155,7 @@ void rk_crowd_leave(struct rk_call *call)
     if (crowd == NULL) return;
     call->crowd = NULL;
     crowd->count--;
-    call->group->shard->waiting--;
+    call->group->shard->waiting -= call->wait_count;
     call->group->shard->reserve_count -= crowd->name[0] == CLIENT_AREA;
     crowd_put(call->group->shard, crowd);
 }
