@@ -99,9 +99,11 @@ static struct rk_reply query(struct sim_node *node, uint32_t group,
                              struct rk_request *request, struct rk_arena *arena)
 {
     struct rk_reply reply;
-    if (rk_request_check(request, NULL) != RK_OK ||
-        sim_segments_query(&reply, node, group, request, arena) != RK_OK)
-        sim_fail(node->sim, "%s cannot be read", rk_op_info(request->op)->name);
+    enum rk_status status = rk_request_check(request, NULL);
+    if (status == RK_OK) status = sim_segments_query(&reply, node, group, request, arena);
+    if (status != RK_OK)
+        sim_fail(node->sim, "%s cannot be read on %s: %s", rk_op_info(request->op)->name,
+                 node->name, rk_status_text(status));
     return reply;
 }
 

@@ -22,11 +22,15 @@ static void run_timeouts(struct sim *sim, uint64_t count)
     sim_run_until(sim, sim->now_us + count * 1000 * sim->config.election_ms);
 }
 
+/* Waits for a transfer or an election that is in progress. */
 static struct sim_node *leader_of(struct sim *sim, uint32_t group)
 {
-    for (uint32_t i = 0; i < sim->config.nodes; i++)
-        if (sim_node_is_up(&sim->nodes[i]) && rk_host_leads(sim->nodes[i].host, group))
-            return &sim->nodes[i];
+    for (uint64_t end_us = sim->now_us + WAIT_US; sim->now_us < end_us;) {
+        for (uint32_t i = 0; i < sim->config.nodes; i++)
+            if (sim_node_is_up(&sim->nodes[i]) && rk_host_leads(sim->nodes[i].host, group))
+                return &sim->nodes[i];
+        sim_run_until(sim, sim->now_us + STEP_US);
+    }
     sim_fail(sim, "the script finds no leader of group %u", group);
 }
 

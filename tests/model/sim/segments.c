@@ -76,6 +76,8 @@ enum rk_status sim_segments_query(struct rk_reply *out, struct sim_node *node,
         enum rk_status status = rk_machine_query(machine, request, now_ms, arena, out);
         rk_backlog_query_end(node->host->loop.backlog, status == RK_PAGE_MISSING);
         if (status != RK_PAGE_MISSING || sim->now_us > end_us) return status;
+        sim_node_touch(
+            node); /* a real query is part of an iteration, which starts the read */
         sim_run_until(sim, sim->now_us + 10000);
     }
 }
