@@ -57,8 +57,7 @@ struct rk_call {
     struct rk_crowd *crowd;   /* that waits for the same; NULL: it does not wait */
     struct rk_lane *lane;     /* gave client and seq; NULL: the caller did */
     struct rk_topic *topic;   /* of a consume that is in the log */
-    struct rk_place *places;  /* while it is parked: `place`, or an array that it owns */
-    struct rk_place place;
+    struct rk_place *places;  /* owned, while it is parked */
     struct rk_gather *gather; /* what this is a part of, or its own if GATHER */
     struct rk_call *next_free;
     uint64_t number; /* the caller's; 0: the host's own call, a part, or a forwarded one */

@@ -63,15 +63,17 @@ static void into_log(struct rk_call *call, struct rk_topic *topic)
     rk_call_propose(call);
 }
 
-/* `places` has room for all topics that the call will join. */
-static void park(struct rk_call *call, struct rk_place *places)
+/* It then joins so many topics. False without memory. */
+static bool park(struct rk_call *call, uint32_t topic_count)
 {
-    call->places = places;
+    call->places = rk_realloc_array(NULL, topic_count, sizeof(*call->places));
+    if (call->places == NULL) return false;
     call->state = RK_CALL_PARKED;
     rk_list_remove(&call->link);
     rk_list_push_back(&call->group->parked, &call->parked_link);
     rk_call_wake_at(call,
                     call->wait_ms < call->deadline_ms ? call->wait_ms : call->deadline_ms);
+    return true;
 }
 
 static void join(struct rk_call *call, struct rk_topic *topic)
@@ -80,6 +82,16 @@ static void join(struct rk_call *call, struct rk_topic *topic)
     *place = (struct rk_place){.call = call, .topic = topic};
     rk_list_push_back(&topic->parked, &place->link);
     topic->parked_count++;
+}
+
+static void park_on(struct rk_call *call, struct rk_topic *topic)
+{
+    if (park(call, 1)) {
+        join(call, topic);
+        return;
+    }
+    topic_release(call->group, topic);
+    rk_call_fail(call, RK_ENOMEM, "out of memory");
 }
 
 static uint64_t ready_for(const struct rk_group *group, const struct rk_topic *topic)
@@ -133,8 +145,7 @@ void rk_call_consume(struct rk_call *call, struct rk_slice name)
     if (rk_list_is_empty(&topic->parked) && ready_for(group, topic) > 0) {
         into_log(call, topic);
     } else if (waits && !may_have_response(call)) {
-        park(call, &call->place);
-        join(call, topic);
+        park_on(call, topic);
     } else if (call->is_probe || needs_log(call, name)) {
         into_log(call, topic);
     } else {
@@ -203,15 +214,15 @@ static void park_on_topics(struct rk_call *call, const struct rk_request *reques
     struct rk_reader in;
     struct listed listed;
     uint32_t count = rk_watch_topic_count(request);
-    struct rk_place *places = rk_calloc(count + 1, sizeof(*places));
-    if (places != NULL) park(call, places);
+    bool is_parked = count > 0 && park(call, count);
     rk_reader_init(&in, request->value.bytes);
-    while (places != NULL && call->place_count < count && read_listed(&listed, &in)) {
+    while (is_parked && call->place_count < count && read_listed(&listed, &in)) {
         struct rk_topic *topic = topic_make(call->group, listed.name);
         if (topic == NULL) break;
         join(call, topic);
     }
-    if (call->place_count < count) rk_call_fail(call, RK_ENOMEM, "out of memory");
+    if (!is_parked || call->place_count < count)
+        rk_call_fail(call, RK_ENOMEM, "out of memory");
 }
 
 /* `woken` is the topic in whose line the watch was first, or NULL. False without memory. */
@@ -279,8 +290,7 @@ static void watch_topic(struct rk_call *call, const struct rk_request *request)
     reply.count = unclaimed_count(group, request->topic);
     reply.found = has_reached_log(group, request->target_client, request->target_seq);
     if (reply.count == 0 && !reply.found && call->wait_ms > rk_loop_now(group->loop)) {
-        park(call, &call->place);
-        join(call, topic);
+        park_on(call, topic);
         return;
     }
     topic_release(group, topic);
@@ -316,7 +326,7 @@ void rk_call_unpark(struct rk_call *call)
         place->topic->parked_count--;
         topic_release(call->group, place->topic);
     }
-    if (call->places != &call->place) rk_free(call->places);
+    rk_free(call->places);
     call->places = NULL;
     rk_call_wake_at(call, call->deadline_ms);
 }

@@ -317,7 +317,7 @@ void rk_shard_calls_free(struct rk_shard *shard)
     for (uint32_t i = 0; i < shard->call_slot_count; i++) {
         struct rk_call *call = slot_at(shard, i)->call;
         if (call == NULL) continue;
-        if (call->places != &call->place) rk_free(call->places);
+        rk_free(call->places);
         rk_buf_fini(&call->request);
         rk_free(call);
     }
