@@ -8,6 +8,7 @@ import time
 
 import pytest
 import rukun
+from harness.rukun_cluster import wait_until
 from test_python_lost import lost, teller, wait_for  # noqa: F401
 from test_python_process import finish, run_script
 
@@ -68,7 +69,7 @@ def test_constant_reads_starve_no_timer_and_no_event(teller):  # noqa: F811
     told = threading.Event()
 
     def read_until(is_done):
-        wait_for(lambda: [client.cache().get("k") for _ in range(CALLS)] and is_done())
+        wait_until(lambda: [client.cache().get("k") for _ in range(CALLS)] and is_done())
 
     with rukun.Client(teller.address, session_ttl=3) as client:
         lock = client.lock("a", on_lost=lambda _: told.set()).acquire()

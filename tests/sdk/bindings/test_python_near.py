@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import rukun
 from fake_node import SILENCE
+from harness.rukun_cluster import wait_until
 from test_python_lost import wait_for
 
 
@@ -64,7 +65,7 @@ def test_a_majority_is_asked_while_nobody_confirms(teller, client):
 
 def test_get_many_keeps_copies(teller, client):
     near, answer = client.cache(near=rukun.Near(stale=60)), teller.node.answers["cache.get"]
-    wait_for(lambda: near.near_stats()["live"])
+    wait_until(lambda: near.near_stats()["live"])
     assert near.get("kept") == 5
     teller.node.answers["cache.get"] = lambda fields: (
         answer(fields) if fields["key"] != "absent" else {"found": False, **teller.place()})
@@ -78,7 +79,7 @@ def test_get_many_asks_for_its_misses_at_once(teller, client):
     with ThreadPoolExecutor() as pool:
         found = pool.submit(client.cache(near=True).get_many, ["a", "b", "c"])
         try:
-            wait_for(lambda: len({each["key"] for each in teller.node.asked("cache.get")}) == 3)
+            wait_until(lambda: len({each["key"] for each in teller.node.asked("cache.get")}) == 3)
         finally:
             client.close()
         assert isinstance(found.exception(), rukun.Closed)
