@@ -19,6 +19,8 @@ import tarfile
 import zipfile
 from pathlib import Path
 
+from notices import license_notices, static_inputs
+
 ROOT = Path(__file__).resolve().parents[1]
 DIST = ROOT / "dist"
 WORK = ROOT / "build/dist"
@@ -64,20 +66,6 @@ def write_archive(path: Path, members: dict[str, Path]) -> None:
             archive.add(source, name, filter=normalize)
 
 
-def license_notices(build: Path) -> dict[str, Path]:
-    """The copyright file of each Debian package that is linked in, and the licenses they cite."""
-    inputs = output("ninja", "-C", build, "-t", "commands", *BINARIES).split()
-    files = {word for word in inputs if re.fullmatch(r"/usr/(lib/.*\.a|share/llhttp/.*\.c)", word)}
-    notices = {}
-    for owner in output("dpkg-query", "--search", *files).splitlines():
-        package = owner.split(":")[0]
-        notice = notices[package] = Path("/usr/share/doc", package, "copyright")
-        for cited in re.findall(r"/usr/share/common-licenses/[\w.-]*\w", notice.read_text()):
-            if Path(cited).exists():
-                notices[f"common-licenses/{Path(cited).name}"] = Path(cited)
-    return notices
-
-
 def service_files(build: Path) -> dict[str, Path]:
     """The Debian package's unit and configuration, for binaries in /usr/local/bin."""
     unit, config = build / "rukund.service", build / "rukund.conf"
@@ -118,7 +106,8 @@ def tarball() -> None:
         # Function names stay, for the backtrace of a failed assertion.
         run("strip", "--strip-debug", build / path)
         members[f"bin/{binary}"] = build / path
-    members |= {f"licenses/{package}": path for package, path in license_notices(build).items()}
+    notices = license_notices(static_inputs(build, BINARIES))
+    members |= {f"licenses/{package}": path for package, path in notices.items()}
     write_archive(OUT / f"{name}.tar.gz",
                   {f"{name}/{member}": path for member, path in sorted(members.items())})
 

@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+import zipfile
 
 import pytest
 from roots import DIST, JOBS, ROOT, artifact, documented, examples, run
@@ -40,6 +41,20 @@ def test_each_interpreter(wheels, nodes, tmp_path):
         assert (done.stdout, done.returncode) == ("python done\n", 0), version + done.stderr
         for scenario in ("restarts", "exceptions", "threads", "shutdown", "lingering", "isolated"):
             run(folder / "bin/python", SUBINTERPRETERS, scenario, env={"RUKUN_ENDPOINTS": nodes})
+
+
+def test_the_wheels_have_the_notices_of_their_libraries(wheels):
+    common = "event jansson llhttp msgpack ssl xxhash".split()
+    expected = {wheel: common for _, wheel in wheels.values()}
+    expected[artifact("rukun_server-*.whl")] = [*common, "hiredis", "jemalloc"]
+    for path, libraries in expected.items():
+        with zipfile.ZipFile(path) as wheel:
+            notices = {name.partition(".dist-info/licenses/")[2]: wheel.read(name)
+                       for name in wheel.namelist() if ".dist-info/licenses/" in name}
+        assert notices["LICENSE"] == (ROOT / "LICENSE").read_bytes()
+        for library in libraries:
+            (notice,) = [text for name, text in notices.items() if library in name]
+            assert b"copyright" in notice.lower()
 
 
 def test_python_and_the_wheels_are_enough(bare, wheels):

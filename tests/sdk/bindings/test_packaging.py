@@ -151,7 +151,9 @@ def unpack_source_rock(directory: Path) -> tuple[Path, Path]:
     """Makes the rock as `./dev release` does. Returns its rockspec and its sources."""
     spec = importlib.util.spec_from_file_location("release_build", ROOT / "release/build.py")
     release = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(release)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(ROOT / "release")
+        spec.loader.exec_module(release)
     release.SOURCE, release.OUT, release.WORK = ROOT, directory, directory
     release.rock()
     unpacked = directory / "unpacked"
