@@ -20,7 +20,9 @@ ROOT = Path(__file__).resolve().parents[1]
 def static_inputs(build: Path, targets: Iterable[str]) -> set[str]:
     """The system's archives and sources that are linked into the targets."""
     words = subprocess.check_output(["ninja", "-C", build, "-t", "commands", *targets], text=True)
-    return set(filter(re.compile(r"/usr/(lib/.*\.a|share/llhttp/.*\.c)").fullmatch, words.split()))
+    linked = re.compile(r"/usr/(lib/.*\.a|share/llhttp/.*\.c)")
+    # core/base/hash.c compiles all of xxhash from its header.
+    return {"/usr/include/xxhash.h", *filter(linked.fullmatch, words.split())}
 
 
 def license_notices(files: Iterable[str]) -> dict[str, Path]:

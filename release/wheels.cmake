@@ -1,8 +1,8 @@
 # For CMAKE_PROJECT_INCLUDE: links libevent statically, because its shared library needs glibc 2.36.
 find_library(pkgcfg_lib_LIBEVENT_event libevent.a REQUIRED)
 find_library(pkgcfg_lib_REDIS_EVENT_event_openssl libevent_openssl.a REQUIRED)
-foreach(name EVENT_event_core EVENT_event_extra REDIS_EVENT_event REDIS_EVENT_event_core
-        REDIS_EVENT_event_extra)
+foreach(name DNS_EVENT_event_core EVENT_event_core EVENT_event_extra REDIS_EVENT_event
+        REDIS_EVENT_event_core REDIS_EVENT_event_extra)
     set(pkgcfg_lib_${name} ${pkgcfg_lib_LIBEVENT_event} CACHE FILEPATH "")
 endforeach()
 string(REPLACE "<LINK_LIBRARIES>" "-Wl,--start-group <LINK_LIBRARIES> -Wl,--end-group"
