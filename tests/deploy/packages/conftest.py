@@ -18,7 +18,7 @@ from roots import DIST, SUITES, Root, artifact, interpreters, place_sources, run
 from harness.rukun_cluster import Cluster, Node
 
 FRAMEWORKS = ["celery", "django", "django-tasks", "flask", "flask-caching", "flask-limiter",
-              "flask-session"]
+              "flask-session", "opentelemetry-api"]
 
 
 @pytest.fixture(scope="session", params=SUITES)
