@@ -1,8 +1,8 @@
 /* Rejects a write by message ID whose `topic` is not that of the messages.
  *
  * The engines find a message by its ID alone. An ID has the slot of its topic, but several
- * topics share a slot, so each message is looked up first. Requests without `topic`, which
- * are all that the SDKs send, pay nothing. */
+ * topics share a slot, so each message is looked up first. That takes a read unless this
+ * node's replica has the message in that topic. */
 #include "broker/held.h"
 
 #include "api/delivery_id.h"
@@ -73,9 +73,35 @@ static void on_job(void *context, const struct rk_reply *reply)
     }
 }
 
+static bool is_in_replica(const struct rk_host *host, struct rk_slice text,
+                          struct rk_slice stated)
+{
+    struct rk_delivery_id id;
+    struct rk_slice topic;
+    if (rk_delivery_id_parse(&id, text) != RK_OK || id.slot != rk_slot_of_topic(stated))
+        return false;
+    const struct rk_machine *machine =
+        rk_host_machine(host, rk_host_group_of(host, id.slot));
+    return rk_machine_history(machine) == id.history &&
+           rk_machine_message_topic(machine, &id, &topic) == RK_OK &&
+           rk_slice_is_equal(topic, stated);
+}
+
+static bool are_in_replica(const struct rk_broker *broker, const struct rk_request *request)
+{
+    if (rk_broker_has_store(broker)) return false;
+    for (uint32_t i = 0; i < request->ids.count; i++)
+        if (!is_in_replica(rk_broker_host(broker), request->ids.items[i], request->topic))
+            return false;
+    return true;
+}
+
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
-    if (request->topic.size == 0 || request->unique_key.size != 0) return false;
+    const struct rk_held_set *held = state;
+    if (request->topic.size == 0 || request->unique_key.size != 0 ||
+        are_in_replica(held->broker, request))
+        return false;
     struct check *check = rk_held_new(state, number, request, sizeof(*check));
     if (check != NULL) check_next(check);
     return true;

@@ -127,9 +127,8 @@ static void step_send(struct bench *bench, struct worker *worker, uint32_t numbe
                                      {"wait_ms", NULL, 10000, NULL}};
             send_call(bench, worker, number, group, "queue.consume", fields, 2);
         } else {
-            struct field fields[] = {{"topic", step->topic, 0, NULL},
-                                     {"id", step->id, 0, NULL}};
-            send_call(bench, worker, number, group, "queue.ack", fields, 2);
+            struct field fields[] = {{"id", step->id, 0, NULL}};
+            send_call(bench, worker, number, group, "queue.ack", fields, 1);
         }
         return;
     }

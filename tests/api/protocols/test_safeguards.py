@@ -38,6 +38,14 @@ def test_the_topic_beside_an_id_must_match(rpc, verb, fields, prefix):
     assert True in rpc.call(operation, topic=mine, ids=[own], **fields).values()
 
 
+@pytest.mark.embedded("Redis has the messages")
+def test_a_matching_topic_costs_no_read(cluster, rpc):
+    ids = [take(rpc, "cheap")["id"] for _ in range(40)]
+    before = cluster["n1"].metric("rukun_calls_total")
+    assert rpc.call("queue.ack", topic="cheap", ids=ids)["ack"]
+    assert cluster["n1"].metric("rukun_calls_total") - before < len(ids)
+
+
 def test_a_dead_letter_belongs_to_its_source(rpc):
     rpc.call("queue.configure", topic="graveyard")
     rpc.call("queue.configure", topic="source", dead_topic="graveyard")
