@@ -64,7 +64,7 @@ const char *rk_setting_nearest(const char *name)
     for (size_t i = 0; i < rk_setting_count; i++) {
         const char *candidate = rk_settings[i].name;
         unsigned distance = edit_distance(name, candidate);
-        if (distance < best) {
+        if (distance < best && distance < strlen(name)) {
             best = distance;
             nearest = candidate;
         }

@@ -161,6 +161,7 @@ static void names_what_is_wrong(void **state)
 {
     (void)state;
     expect_error(FLAGS("--nmae", "x"), "did you mean \"name\"");
+    expect_error(FLAGS("--log", "x"), "did you mean \"log-");
     expect_error(FLAGS("--zzzzzzzz", "x"), "unknown setting \"zzzzzzzz\"");
     expect_error(FLAGS("stray"), "unexpected argument at position 1");
     expect_error(FLAGS("--name"), "--name needs a value");
