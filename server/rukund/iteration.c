@@ -150,6 +150,13 @@ static void flush(struct rk_worker *worker)
     rk_host_emit(worker->host);
 }
 
+static void flush_store(struct rk_worker *worker)
+{
+    struct rk_engine *engine = &worker->engine;
+    engine->ops->flush(engine);
+    rk_host_set_store_unusable(worker->host, engine->ops->reason(engine)[0] != '\0');
+}
+
 /* The slowest path starts first: peer frames, then the local disk, whose thread may take
  * over this CPU when it wakes, then responses. */
 static void write_output(struct rk_worker *worker, enum rk_host_intake intake)
@@ -185,7 +192,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_calls_turn_away(&worker->calls);
         rk_calls_run(&worker->calls);
         rk_listeners_run(worker->listeners);
-        if (worker->engine.ops->flush != NULL) worker->engine.ops->flush(&worker->engine);
+        if (worker->engine.ops->flush != NULL) flush_store(worker);
         worker->reactor.is_open = worker->reactor.is_late = false;
         intake = rk_host_intake(worker->host);
         write_output(worker, intake);

@@ -108,6 +108,11 @@ void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_
         rk_backlog_note_free_space(host->loop.backlog, figures[RK_FIGURE_DISK_FREE]);
 }
 
+void rk_host_set_store_unusable(struct rk_host *host, bool is_unusable)
+{
+    rk_node_set_store_unusable(host->node, is_unusable);
+}
+
 void rk_host_set_tls_unusable(struct rk_host *host, bool is_unusable)
 {
     rk_node_set_tls_unusable(host->node, is_unusable);

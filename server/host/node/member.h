@@ -104,6 +104,7 @@ struct rk_member {
     bool is_damaged;         /* its data failed a checksum, as it says: it does not lead */
     bool is_outdated;        /* see witness.h */
     bool is_tls_unusable;    /* see rk_host_set_tls_unusable */
+    bool is_store_unusable;  /* see rk_host_set_store_unusable */
     bool declines_snapshots; /* see snapshot_demand.h */
     uint64_t segment_bytes;  /* of its backlog, as it reports */
     bool is_aside;           /* see containment.c */

@@ -105,6 +105,7 @@ void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request
 void rk_node_drop(struct rk_node *node, uint64_t number, bool is_cancelled);
 void rk_node_set_usage(struct rk_node *node, const struct rk_usage *next);
 void rk_node_set_tls_unusable(struct rk_node *node, bool is_unusable);
+void rk_node_set_store_unusable(struct rk_node *node, bool is_unusable);
 void rk_node_set_cpu(struct rk_node *node, struct rk_host_cpu cpu);
 void rk_node_stop(struct rk_node *node);
 

@@ -15,6 +15,7 @@ enum {
     FLAG_DECLINES_SNAPSHOTS = 4096,
     FLAG_OUTDATED = 8192,
     FLAG_LEFT_BEHIND = 16384, /* describes the receiver */
+    FLAG_STORE_UNUSABLE = 32768,
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -42,6 +43,7 @@ uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
            (to == node->self || hears(node, to) ? 0 : FLAG_UNHEARD) |
            (own->is_slow ? FLAG_SLOW : 0) |
            (node->self->is_tls_unusable ? FLAG_TLS_UNUSABLE : 0) |
+           (node->self->is_store_unusable ? FLAG_STORE_UNUSABLE : 0) |
            (node->self->declines_snapshots ? FLAG_DECLINES_SNAPSHOTS : 0) |
            (node->self->is_outdated ? FLAG_OUTDATED : 0) |
            (to->witness.is_left_behind ? FLAG_LEFT_BEHIND : 0) |
@@ -55,6 +57,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     from->is_damaged = (flags & FLAG_DAMAGED) != 0;
     from->is_outdated = (flags & FLAG_OUTDATED) != 0;
     from->is_tls_unusable = (flags & FLAG_TLS_UNUSABLE) != 0;
+    from->is_store_unusable = (flags & FLAG_STORE_UNUSABLE) != 0;
     from->declines_snapshots = (flags & FLAG_DECLINES_SNAPSHOTS) != 0;
     condition->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
     condition->is_paused = (flags & FLAG_PAUSED) != 0;
@@ -115,6 +118,12 @@ void rk_node_set_tls_unusable(struct rk_node *node, bool is_unusable)
     if (node->self->is_tls_unusable == is_unusable) return;
     node->self->is_tls_unusable = is_unusable;
     send_report(node);
+}
+
+void rk_node_set_store_unusable(struct rk_node *node, bool is_unusable)
+{
+    if (!node->self->is_store_unusable) node->store_usable_ms = rk_loop_now(node->loop);
+    node->self->is_store_unusable = is_unusable;
 }
 
 /* Leaders must know at once, because what they admit until then has to fit too. */
