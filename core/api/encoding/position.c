@@ -14,10 +14,12 @@ static inline __attribute__((always_inline)) bool take_number(struct rk_slice *t
     size_t used = 0;
     uint64_t value = 0;
     /* Sixteen digits cannot overflow. */
-    size_t safe = text->size < 16 ? text->size : 16;
-    for (uint32_t digit;
-         used < safe && (digit = digit_values[text->data[used]] - 1u) < base; used++)
+#pragma GCC unroll 16
+    for (; used < 16; used++) {
+        uint32_t digit = used < text->size ? digit_values[text->data[used]] - 1u : base;
+        if (digit >= base) break;
         value = value * base + digit;
+    }
     for (; used >= 16 && used < text->size; used++) {
         uint8_t c = text->data[used];
         uint32_t digit = digit_values[c] - 1u;
