@@ -20,8 +20,8 @@ def deployment(certificates: Certificates) -> Iterator[Deployment]:
 def test_only_a_holder_needs_a_quorum_to_read(sdk: Sdk) -> None:
     entry, deployment = {"cache": sdk.name("prices"), "key": "k"}, sdk.deployment
     survivor = sdk.together(lambda: follower_of(deployment) and deployment.lock_leader())
-    clients = [sdk.connect(endpoints=sdk.endpoints([survivor]), deadline_ms=scaled(6000))
-               for _ in range(4)]
+    clients = [sdk.connect(endpoints=sdk.endpoints([survivor]), deadline_ms=scaled(6000),
+                           stale_reads=True) for _ in range(4)]
     released, released_raw, holder, raw_holder = clients
     for client in clients:
         client.do("cache.put", **entry, value=8)
