@@ -48,7 +48,7 @@ static void test_an_idle_node_sleeps_until_the_next_heartbeat(void **state)
 {
     (void)state;
     for (uint32_t node = 0; node < 3; node++)
-        assert_in_range(longest_sleep_ms(node, 2 * HEARTBEAT_MS), HEARTBEAT_MS - TICK_MS,
+        assert_in_range(longest_sleep_ms(node, 2 * HEARTBEAT_MS), HEARTBEAT_MS - 1,
                         HEARTBEAT_MS);
 }
 

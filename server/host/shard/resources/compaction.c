@@ -104,6 +104,7 @@ void rk_shard_compact(struct rk_shard *shard)
     uint64_t now = rk_loop_now(loop);
     if (now < policy->compact_ms || is_busy(shard)) return;
     policy->compact_ms = now + SEARCH_MS;
+    policy->is_compacting = false;
     const struct rk_outlook *outlook = &shard->account.outlook;
     uint64_t end = outlook->disk != RK_DISK_FREE ? RK_NEAR_FULL : RK_NEAR_HIGH;
     uint64_t free_bytes = rk_outlook_free(outlook, end, shard->account.reserved.bytes);
@@ -116,6 +117,7 @@ void rk_shard_compact(struct rk_shard *shard)
             continue;
         shard->account.compacting_ms = now;
         propose(group, &segment);
+        policy->is_compacting = true;
         policy->compact_ms = now + PAUSE_MS + segment.live_size / BYTES_PER_MS;
         return;
     }
