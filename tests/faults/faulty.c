@@ -13,7 +13,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <unistd.h>
+#include <time.h>
 
 #define WRAP(name)                                                                         \
     __typeof__(rk_machine_##name) real_##name __asm__("__real_rk_machine_" #name);         \
@@ -47,7 +47,9 @@ enum rk_status faulty_apply(struct rk_machine *machine, uint64_t index,
     if (has(data, "fault:no-memory")) return RK_ENOMEM;
     if (has(data, "fault:newer")) return RK_EUNSUPPORTED;
     if (has(data, "fault:oom-killer")) {
-        (void)usleep(500 * 1000); /* as long as it takes to fill the memory */
+        /* Filling the memory takes CPU time. */
+        for (clock_t end = clock() + CLOCKS_PER_SEC / 2; clock() < end;)
+            continue;
         (void)raise(SIGKILL);
     }
     return real_apply(machine, index, data, output);

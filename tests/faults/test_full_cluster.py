@@ -14,13 +14,12 @@ pytestmark = pytest.mark.embedded("the data is in Redis")
 
 MEMORY = 128 << 20
 FLAGS = ["--memory-bytes", str(MEMORY)]
-RESOURCES_VERSION = 11
 
 
 @pytest.fixture
 def node():
     with Cluster(1, FLAGS) as cluster:
-        yield (only := leader(cluster, RESOURCES_VERSION))
+        yield (only := leader(cluster))
         assert resident_bytes(only.process.pid, "VmHWM") <= MEMORY
 
 
@@ -129,7 +128,7 @@ def report_failures(rpc):
 def test_workers_cannot_exhaust_a_full_disk(work):
     mounts.need_mounts()
     with mounts.DiskCluster(1, megabytes=200, flags=FLAGS) as cluster:
-        with leader(cluster, RESOURCES_VERSION).connect() as rpc:
+        with leader(cluster).connect() as rpc:
             rpc.call("queue.configure", topic="kept", keep_ms=600_000)
             for topic in ["kept"] + ["failing"] * 100:
                 rpc.call("queue.publish", topic=topic, messages=[{"data": 1}] * 1000)
@@ -149,7 +148,7 @@ def test_results_alone_cannot_fill_a_disk(memory):
     """Without a backlog, the node reports no low disk before the disk is full."""
     mounts.need_mounts()
     with mounts.DiskCluster(1, megabytes=200, flags=["--memory-bytes", memory]) as cluster:
-        node = leader(cluster, RESOURCES_VERSION)
+        node = leader(cluster)
         with node.connect() as rpc:
             rpc.call("queue.configure", topic="kept", keep_ms=600_000)
             for _ in range(5):
@@ -165,7 +164,7 @@ def test_dead_lettering_a_full_disk_keeps_it_usable():
     """Priorities leave a third of each segment dead, while the dead letters need new ones."""
     mounts.need_mounts()
     with mounts.DiskCluster(1, megabytes=600, flags=[*FLAGS, "--groups", "1"]) as cluster:
-        with leader(cluster, RESOURCES_VERSION).connect() as rpc:
+        with leader(cluster).connect() as rpc:
             messages = [{"data": bytes(1 << 17), "priority": n % 3} for n in range(24)]
             count = 0
             with pytest.raises(RpcError, match="disk space"):

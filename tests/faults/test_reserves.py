@@ -13,7 +13,6 @@ from harness.sqs_client import Client, SqsCluster
 
 pytestmark = pytest.mark.embedded("the data is in Redis")
 
-RESOURCES_VERSION = 11
 LARGE_COUNT = 12
 
 
@@ -36,7 +35,7 @@ def fill(rpc):
 @pytest.fixture(scope="module")
 def full():
     with SqsCluster(size=1, flags=[*LIMIT_FLAGS, "--max-value-bytes", "2MiB"]) as cluster:
-        node = leader(cluster, RESOURCES_VERSION)
+        node = leader(cluster)
         with node.connect() as rpc, Client(node.sqs) as sqs:
             url = sqs.CreateQueue(QueueName="orders")["QueueUrl"]
             sqs.SendMessage(QueueUrl=url, MessageBody="old")
@@ -70,7 +69,7 @@ def test_concurrent_large_publishes_stay_within_the_limit():
     batch = [{"data": b"x" * (MIB - 1000)}] * 2
     headers = {f"h{number}": "v" * 50 for number in range(64)}
     with Cluster(size=1, flags=LIMIT_FLAGS) as cluster, contextlib.ExitStack() as stack:
-        node = leader(cluster, RESOURCES_VERSION)
+        node = leader(cluster)
         clients = [stack.enter_context(node.connect()) for _ in range(16)]
         clients[0].call("quota.set", prefix="team/", bytes_max=8 * MIB)
         for _ in range(3):
@@ -93,7 +92,7 @@ def test_concurrent_large_publishes_stay_within_the_limit():
 def test_values_above_the_advised_size_move_through_a_pipeline():
     value = b"x" * (3 * MIB - 100)
     with Cluster(size=1, flags=[*LIMIT_FLAGS, "--max-value-bytes", "3MiB"]) as cluster:
-        node = leader(cluster, RESOURCES_VERSION)
+        node = leader(cluster)
         assert "--max-value-bytes is too large" in node.log_text()
         with node.connect() as rpc:
             for _ in range(3):

@@ -17,13 +17,13 @@ IDS = {"id", "ids", "message_id", "session", "fence"}
 # Times, secrets and properties of the machine: only the type must agree.
 VARYING = re.compile(r".*_at|at|(lease_left|waited|held|oldest|clock)_ms|.*version|token|hash|"
                      r"from|.*access_key.*|history|cluster|http|rpc|peer|(memory|disk)_.*|term|"
-                     r"behind|incarnation")
+                     r"behind|incarnation|revision")
 COUNTDOWNS = {"cache.get", "cache.find"}  # their ttl_ms is the remaining time
 
 # Each step runs the operation's example, in the state that the earlier steps left.
 QUEUES = """configure publish peek info tenants list stats top table find pause resume delete
     publish consume extend progress ack job finished watch  publish consume nack redrive purge
-    discard_lost  publish consume return drop"""
+    discard_lost  publish consume return plan controls remove drop"""
 CACHES = "configure put get stats top list find touch delete put invalidate put drop add"
 
 
@@ -99,7 +99,15 @@ def run_job_sets(runner):
     runner.run("jobset", "open")
     do("queue.publish", topic="parts", jobset="import-42", messages=[{"data": 1}, {"data": 2}])
     do("queue.ack", id=do("queue.consume", topic="parts")["id"], value=50)
-    runner.run("jobset", "seal retain info results list cancel")
+    runner.run("jobset", "seal retain info results hashes list cancel")
+
+
+def run_blocked_group(runner):
+    do = runner.api.do
+    do("queue.publish", topic="hooks", messages=[{"data": 1, "group": "endpoint-7"}] * 399)
+    do("queue.nack", id=do("queue.consume", topic="hooks")["id"], delay_ms=600000, reason="HTTP 503")
+    runner.run("queue", "groups")
+    do("queue.drop", topic="hooks")
 
 
 def run_observations(runner):
@@ -121,6 +129,7 @@ def test_every_example_returns_the_documented_response(api):
     runner.run("session", "open keepalive list close")
     run_locks(runner)
     runner.run("queue", QUEUES)
+    run_blocked_group(runner)
     runner.run("queue", "subscribe subscriptions outbox unsubscribe")
     runner.run("schedule", "set list pause resume run delete")
     runner.run("cache", CACHES)
