@@ -120,9 +120,12 @@ static void *record_slow_entries(void *context)
 {
     uint64_t seen = 0;
     (void)context;
-    for (bool is_watching = true; is_watching;) {
-        (void)clock_nanosleep(seen != 0 ? CLOCK_MONOTONIC : watch.loop_clock, 0,
-                              &(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    const struct timespec pause = {.tv_nsec = POLL_NS};
+    bool is_watching = true;
+    /* The thread has all signals blocked, so only an unusable clock ends the sleep early.
+     */
+    while (is_watching && clock_nanosleep(seen != 0 ? CLOCK_MONOTONIC : watch.loop_clock, 0,
+                                          &pause, NULL) == 0) {
         (void)pthread_mutex_lock(&mutex);
         is_watching = watch.applying != NULL;
         uint64_t entry = is_watching ? current_entry() : 0;
