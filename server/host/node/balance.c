@@ -40,10 +40,11 @@ static bool is_stalled(const struct rk_node_group *group, const struct rk_member
     return group->id != 0 && (member->stalled_groups >> (group->id - 1) & 1) != 0;
 }
 
-static bool lacks_store(const struct rk_node_group *group, const struct rk_member *member)
+/* This matters for the data groups too, because clients and the relay follow their leaders.
+ */
+static bool lacks_store(const struct rk_node *node, const struct rk_member *member)
 {
-    const struct rk_node *node = group->node;
-    return group->id == 0 && member->is_store_unusable &&
+    return member->is_store_unusable &&
            (member != node->self ||
             rk_loop_now(node->loop) - node->store_usable_ms >= STORE_PATIENCE_MS);
 }
@@ -73,8 +74,8 @@ static struct rk_member *in_line(const struct rk_node_group *group, uint32_t pla
 bool rk_node_can_lead(const struct rk_node_group *group, const struct rk_member *member)
 {
     return may_keep(group, member) && rk_member_is_up(group->node, member) &&
-           !is_stalled(group, member) && !lacks_store(group, member) && !member->is_aside &&
-           rk_node_is_clock_fit(group->node, member);
+           !is_stalled(group, member) && !lacks_store(group->node, member) &&
+           !member->is_aside && rk_node_is_clock_fit(group->node, member);
 }
 
 static uint32_t led_count(const struct rk_node *node, const struct rk_member *member)
@@ -116,17 +117,16 @@ static uint32_t place_of(const struct rk_node_group *group)
     return place;
 }
 
-static bool is_healthy(const struct rk_node_group *group, const struct rk_member *member)
+static bool is_healthy(const struct rk_node *node, const struct rk_member *member)
 {
     return !rk_member_is_impaired(member) && !member->condition.is_disk_hung &&
-           !lacks_store(group, member) && rk_node_is_clock_fit(group->node, member);
+           !lacks_store(node, member) && rk_node_is_clock_fit(node, member);
 }
 
 /* A slow member may be about to get the same verdict as the leader. */
-static bool is_good_successor(const struct rk_node_group *group,
-                              const struct rk_member *member)
+static bool is_good_successor(const struct rk_node *node, const struct rk_member *member)
 {
-    return is_healthy(group, member) && !member->condition.is_slow;
+    return is_healthy(node, member) && !member->condition.is_slow;
 }
 
 /* The other voter with the most of the log, of the good successors if there are any. A tie
@@ -145,7 +145,7 @@ static struct rk_member *successor(const struct rk_node_group *group,
             member->wish == RK_MEMBER_LEAVING || member->is_damaged ||
             is_stalled(group, member) || !rk_member_is_up(node, member))
             continue;
-        bool is_fit = is_good_successor(group, member);
+        bool is_fit = is_good_successor(node, member);
         bool is_ahead = progress->match == best_match
                             ? member->number == node->self->placement.heir
                             : progress->match > best_match;
@@ -256,10 +256,9 @@ void rk_node_resign_if_unfit(struct rk_node *node)
             rk_loop_now(loop) - group->transfer_ms < spacing_ms)
             continue;
         bool must = must_resign(group);
-        if (!must && is_healthy(group, node->self)) continue;
+        if (!must && is_healthy(node, node->self)) continue;
         struct rk_member *to = successor_now(group);
-        if (to != NULL && (must || is_good_successor(group, to)))
-            (void)hand_over(group, to);
+        if (to != NULL && (must || is_good_successor(node, to))) (void)hand_over(group, to);
     }
 }
 

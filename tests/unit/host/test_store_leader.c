@@ -1,4 +1,4 @@
-/* Group 0 is led by a node that can use the store of locks, if there is one. */
+/* Groups are led by a node that can use the external store, if there is one. */
 #include "cluster.h"
 
 #include <setjmp.h>
@@ -42,7 +42,8 @@ static void test_the_only_node_with_the_store_takes_over_and_stays(void **state)
     assert_int_equal(cluster_leader(cluster, 0), leader);
     for (int i = 0; i < 15; i++) {
         cluster_run(cluster, 2000);
-        assert_int_equal(cluster_leader(cluster, 0), (leader + 2) % 3);
+        for (uint32_t group = 0; group <= 2; group++)
+            assert_int_equal(cluster_leader(cluster, group), (leader + 2) % 3);
     }
 }
 
