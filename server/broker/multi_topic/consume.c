@@ -214,6 +214,8 @@ void rk_multi_topic_advance(struct consume *consume)
     if (consume->probes_open > 0) return;
     for (struct source *source; (source = rk_multi_topic_choose(consume, &count)) != NULL;)
         if (!take(source, count)) return;
+    if (consume->takes_open == 0 || consume->taken + consume->asked >= consume->request.max)
+        rk_multi_topic_pass_turns(consume);
     if (consume->takes_open > 0) return;
     RK_ASSERT(consume->asked == 0 && consume->asked_bytes == 0);
     if (consume->error.status != RK_OK) {

@@ -31,7 +31,7 @@ struct cursor {
 struct topics {
     struct rk_broker *broker;
     struct rk_map consumes; /* by the number of the client's request */
-    uint64_t started;
+    uint64_t started, passed;
     struct cursor cursors[CURSORS];
 };
 
@@ -46,6 +46,7 @@ struct source {
     uint64_t size;              /* that a message is expected to have; 0: unknown */
     uint64_t asked;             /* of the consume in flight */
     struct source *next_probed; /* by the same request */
+    bool is_woken;              /* `ready` is from a watch, so a message may be reserved */
     bool is_replay;             /* it has the response to an earlier attempt */
     bool is_unknown;            /* the outcome of its consume */
     bool is_blocked;            /* by a lost message */
@@ -114,6 +115,8 @@ bool rk_multi_topic_send(struct source *source, struct rk_request *request,
 void rk_multi_topic_probe(struct consume *consume);
 /* Watches the topics that are not watched yet. It can free the consume. */
 void rk_multi_topic_watch(struct consume *consume, uint64_t wait_ms);
+/* Lets the next consumers in line have the messages that were reserved for this one. */
+void rk_multi_topic_pass_turns(struct consume *consume);
 /* Records in Redis that this request takes messages, so that a retry looks for them. */
 void rk_multi_topic_store_seq(struct consume *consume);
 

@@ -106,6 +106,8 @@ static void report(void *state, rk_broker_emit emit, void *context)
                                              .value = topics->consumes.count});
     emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes_total",
                                              .value = topics->started});
+    emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_turns_passed_total",
+                                             .value = topics->passed});
 }
 
 static enum rk_status open_module(void **state, struct rk_broker *broker)

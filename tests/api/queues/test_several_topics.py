@@ -83,6 +83,21 @@ def test_a_long_poll_wakes_for_any_topic(cluster, rpc):
             assert [one["topic"] for one in waiter.wait(number)["messages"]] == [topic]
 
 
+def test_a_poll_that_is_woken_for_too_many_topics_passes_its_turns_on(cluster, rpc):
+    node, metric = cluster["n1"], "rukun_multi_topic_turns_passed_total"
+    topics, before = new_topics(12), cluster["n1"].metric(metric)
+
+    def burst_has_passed_turns():
+        polls = [rpc.send("queue.consume", topics=topics, wait_ms=20000, max=1) for _ in topics]
+        wait_until(lambda: node.metric("rukun_multi_topic_consumes_in_flight") == len(polls))
+        for number in [rpc.send("queue.publish", topic=topic, data=1) for topic in topics]:
+            rpc.wait(number)
+        assert sorted(rpc.wait(poll)["messages"][0]["topic"] for poll in polls) == sorted(topics)
+        return node.metric(metric) > before
+
+    wait_until(burst_has_passed_turns)
+
+
 def test_an_idle_poll_does_no_work(cluster, rpc):
     work = "rukun_calls_total" if ENGINE == "embedded" else "rukun_redis_queue_scripts_total"
     topics = new_topics(10)

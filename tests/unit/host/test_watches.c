@@ -92,6 +92,25 @@ static void test_one_message_wakes_the_first_in_its_line(void **state)
     check_counts(last, "001");
 }
 
+static void test_a_passed_turn_wakes_the_next_at_once(void **state)
+{
+    (void)state;
+    uint64_t first = watch(follower, WAIT_MS);
+    cluster_run(cluster, 20);
+    uint64_t next = watch(leader, WAIT_MS);
+    publish('b');
+    check_counts(first, "010");
+    assert_false(cluster_has_answer(cluster, next));
+    struct rk_request pass;
+    rk_request_init(&pass, RK_OP_TOPIC_WATCH);
+    pass.topic = RK_SLICE_LITERAL("b");
+    pass.value.encoding = RK_ENCODING_RAW;
+    RK_SET(&pass, TOPIC);
+    RK_SET(&pass, VALUE);
+    (void)cluster_send(cluster, follower, &pass);
+    check_counts(next, "010");
+}
+
 static void test_a_dropped_watch_leaves_every_line(void **state)
 {
     (void)state;
@@ -165,6 +184,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_one_message_wakes_the_first_in_its_line),
+        TEST(test_a_passed_turn_wakes_the_next_at_once),
         TEST(test_a_dropped_watch_leaves_every_line),
         TEST(test_a_watch_ends_after_its_wait),
         TEST(test_a_watch_follows_the_leader),

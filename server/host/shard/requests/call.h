@@ -112,7 +112,7 @@ struct rk_call {
     bool has_node_id;  /* client and seq are those of a lane, here or at its origin */
     bool is_probe;     /* a consume being confirmed to find nothing */
     bool is_turn;      /* a consume on behalf of one whose topics take turns */
-    bool is_hint;      /* a watch of several topics that waits; it needs no read round */
+    bool is_hint;      /* a watch of a list that waits, or a pass: it needs no read round */
     bool is_fill;      /* a cache.get that may fill: the leader decides */
     bool is_relayed;   /* of another node, which this one only passes on */
     bool was_relayed;  /* by way of another node: it may reach a leader late */

@@ -109,6 +109,18 @@ static void reserve(struct rk_group *group, struct rk_topic *topic)
     rk_list_push_back(&group->reserving, &topic->reserving);
 }
 
+static void wake(struct rk_group *group, struct rk_topic *topic)
+{
+    if (rk_list_is_empty(&topic->parked) || rk_list_is_linked(&topic->woken)) return;
+    rk_list_push_back(&group->woken, &topic->woken);
+    rk_group_activate(group);
+}
+
+static void unreserve(struct rk_topic *topic)
+{
+    if (topic->reserved > 0 && --topic->reserved == 0) rk_list_remove(&topic->reserving);
+}
+
 static bool has_reached_log(struct rk_group *group, struct rk_slice client, uint64_t seq)
 {
     if (client.size == 0) return false;
@@ -140,8 +152,7 @@ void rk_call_consume(struct rk_call *call, struct rk_slice name)
         rk_call_fail(call, RK_ENOMEM, "out of memory");
         return;
     }
-    if (!call->has_wait && topic->reserved > 0 && --topic->reserved == 0)
-        rk_list_remove(&topic->reserving);
+    if (!call->has_wait) unreserve(topic);
     if (rk_list_is_empty(&topic->parked) && ready_for(group, topic) > 0) {
         into_log(call, topic);
     } else if (waits && !may_have_response(call)) {
@@ -297,6 +308,19 @@ static void watch_topic(struct rk_call *call, const struct rk_request *request)
     rk_call_answer(call, &reply);
 }
 
+static void pass_turn(struct rk_call *call, struct rk_slice name)
+{
+    struct rk_topic *topic = topic_find(call->group, name);
+    struct rk_reply reply;
+    if (topic != NULL) {
+        unreserve(topic);
+        wake(call->group, topic);
+        topic_release(call->group, topic);
+    }
+    rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
+    rk_call_answer(call, &reply);
+}
+
 static void watch(struct rk_call *call, struct rk_topic *woken)
 {
     struct rk_request request;
@@ -304,10 +328,12 @@ static void watch(struct rk_call *call, struct rk_topic *woken)
                                               &call->group->loop->arena);
     if (status != RK_OK)
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
-    else if (RK_HAS(&request, VALUE))
-        watch_topics(call, &request, woken);
-    else
+    else if (!RK_HAS(&request, VALUE))
         watch_topic(call, &request);
+    else if (request.value.bytes.size == 0)
+        pass_turn(call, request.topic);
+    else
+        watch_topics(call, &request, woken);
 }
 
 void rk_call_watch(struct rk_call *call)
@@ -329,13 +355,6 @@ void rk_call_unpark(struct rk_call *call)
     rk_free(call->places);
     call->places = NULL;
     rk_call_wake_at(call, call->deadline_ms);
-}
-
-static void wake(struct rk_group *group, struct rk_topic *topic)
-{
-    if (rk_list_is_empty(&topic->parked) || rk_list_is_linked(&topic->woken)) return;
-    rk_list_push_back(&group->woken, &topic->woken);
-    rk_group_activate(group);
 }
 
 void rk_call_consumed(struct rk_call *call)

@@ -204,8 +204,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->is_simple = rk_request_is_simple(request);
     call->is_fill = rk_request_is_fill(request);
     call->is_turn = call->op == RK_OP_QUEUE_CONSUME && request->order != RK_ORDER_STRICT;
-    call->is_hint =
-        call->op == RK_OP_TOPIC_WATCH && call->has_wait && RK_HAS(request, VALUE);
+    call->is_hint = call->op == RK_OP_TOPIC_WATCH && RK_HAS(request, VALUE) &&
+                    (call->has_wait || request->value.bytes.size == 0);
     call->state = RK_CALL_ROUTING;
     rk_list_init(&call->link);
     rk_list_init(&call->unarmed_link);
