@@ -82,7 +82,7 @@ function(lua_choices)
         lua_remove_unused(script)
         lua_check_modules("${script}")
         if(is_lazy)
-            lua_lazy(script lazy_choice "${outer}")
+            lua_lazy(script _c "${outer}")
             set(has_lazy TRUE) # so that the choice needs one upvalue for all outer functions
         endif()
         string(REPLACE "\n" "\n        " script "\n${script}") # no longer the top level

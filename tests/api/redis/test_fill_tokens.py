@@ -12,7 +12,7 @@ from harness.rukun_cluster import Cluster, Node, RpcError
 
 pytestmark = pytest.mark.sanitize
 TOKENS = "cache:{k}:fill"
-RELEASE = b"HDEL', KEYS[2], 'until', 'reader'"  # of cache_release.lua
+RELEASE = b"HDEL',KEYS[2],'until','reader'"  # of cache_release.lua
 
 
 class World(NamedTuple):

@@ -15,7 +15,7 @@ static bool defines(const char *script, const char *table, const char *verb)
 {
     char plain[64], quoted[64];
     (void)snprintf(plain, sizeof(plain), "\nfunction %s.%s(", table, verb);
-    (void)snprintf(quoted, sizeof(quoted), "\n%s['%s'] = function(", table, verb);
+    (void)snprintf(quoted, sizeof(quoted), "\n%s['%s']=function(", table, verb);
     return strstr(script, plain) != NULL || strstr(script, quoted) != NULL;
 }
 

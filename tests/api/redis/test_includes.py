@@ -23,7 +23,14 @@ def assembled(directory: pathlib.Path, **files: str) -> str:
 def test_a_file_follows_its_includes_and_appears_once(tmp_path: pathlib.Path) -> None:
     assert assembled(tmp_path, main="+b\n+c\nreturn a + b + c\n", a="local a = 1\n",
                      b="+a\nlocal b = a\n", c="+a\nlocal c = a\n") == (
-        "local a = 1\nlocal b = a\nlocal c = a\nreturn a + b + c\n")
+        "local a=1\nlocal b=a\nlocal c=a\nreturn a+b+c\n")
+
+
+def test_spaces_stay_where_they_matter(tmp_path: pathlib.Path, redis: Redis) -> None:
+    source = r"""return {'a, b = (c)', "it's , .. x", 'x\' , y', 1 .. 2, 'n' .. .5, 3 - -1}""" + "\n"
+    script = assembled(tmp_path, main=source)
+    assert len(script) < len(source)
+    assert redis("EVAL", script, 0) == ["a, b = (c)", "it's , .. x", "x' , y", "12", "n0.5", 4]
 
 
 def test_a_script_has_only_the_functions_that_it_reaches(tmp_path: pathlib.Path) -> None:
@@ -77,7 +84,7 @@ def test_a_topic_script_creates_few_functions_before_its_work(redis: Redis) -> N
     for path in BUILD.glob("server/redis/lua_*.lua"):
         redis("SCRIPT", "LOAD", path.read_text())
     script = (BUILD / "server/redis/lua_jobsets.lua").read_text()
-    assert script.count("made = function") > 200
+    assert script.count("made=function") > 200
     assert len(re.findall(r"^(local )?function \w+\(", script, re.MULTILINE)) < 30
 
 
