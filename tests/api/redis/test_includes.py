@@ -27,8 +27,8 @@ def test_a_file_follows_its_includes_and_appears_once(tmp_path: pathlib.Path) ->
 
 
 def test_spaces_stay_where_they_matter(tmp_path: pathlib.Path, redis: Redis) -> None:
-    source = r"""return {'a, b = (c)', "it's , .. x", 'x\' , y', 1 .. 2, 'n' .. .5, 3 - -1}""" + "\n"
-    script = assembled(tmp_path, main=source)
+    source = r"""return {'a, b = (c)', "it's , .. x", 'x\' , y', 1 .. 2, 'n' .. .5, 3 - -1}"""
+    script = assembled(tmp_path, main=source + "\n")
     assert len(script) < len(source)
     assert redis("EVAL", script, 0) == ["a, b = (c)", "it's , .. x", "x' , y", "12", "n0.5", 4]
 
