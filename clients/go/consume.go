@@ -2,17 +2,12 @@ package rukun
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"rukun.invalid/rukun/api"
 )
 
-const (
-	topicsMax          = 64
-	defaultVisibility  = 30 * time.Second // Of a topic that does not exist yet.
-	visibilityCacheTTL = 10 * time.Second
-)
+const topicsMax = 64
 
 // Consumer receives the messages of one or several topics. It is safe for concurrent use.
 type Consumer struct {
@@ -20,12 +15,7 @@ type Consumer struct {
 	topics     []string
 	options    ConsumerOptions
 	err        error // Of the arguments of Client.Queues.
-	visibility atomic.Pointer[cachedVisibility]
-}
-
-type cachedVisibility struct {
-	timeout time.Duration
-	expires time.Time
+	visibility *visibilityCache
 }
 
 // ConsumerOptions modify Client.Queues.
@@ -41,7 +31,7 @@ type ConsumerOptions struct {
 
 // Queues returns a consumer that serves 1 to 64 topics with one long poll. It sends no request.
 func (c *Client) Queues(topics []string, options ...ConsumerOptions) *Consumer {
-	consumer := &Consumer{client: c}
+	consumer := &Consumer{client: c, visibility: &visibilityCache{}}
 	consumer.options, consumer.err = only(options)
 	seen := map[string]bool{}
 	for _, topic := range topics {
@@ -50,6 +40,7 @@ func (c *Client) Queues(topics []string, options ...ConsumerOptions) *Consumer {
 			consumer.topics = append(consumer.topics, topic)
 		}
 	}
+	consumer.visibility.isShared = len(seen) > 1
 	if len(seen) < 1 || len(seen) > topicsMax {
 		consumer.err = newError(ErrOutOfBounds, "topics: got %d; pass 1 to %d", len(seen), topicsMax)
 	}
@@ -108,6 +99,7 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 		}
 		for i := range response.Messages {
 			job := newJob(c.client, parent, &response.Messages[i], request.Topic)
+			c.visibility.noteDelivery(job.Topic)
 			if o.Keepalive {
 				// The response to a retry can repeat deliveries that are as old as the request.
 				c.client.keepalives.start(job, o.Visibility, sent)
@@ -140,44 +132,6 @@ func (c *Consumer) newRequest(o TakeOptions) api.QueueConsumeRequest {
 		request.Order = "round_robin"
 	}
 	return request
-}
-
-// awaitVisibility is topicVisibility for a wait, which outlasts an outage.
-func (c *Consumer) awaitVisibility(ctx context.Context, budget *waitBudget) (time.Duration, error) {
-	for {
-		timeout, err := c.topicVisibility(ctx)
-		if !isOutage(err) || !budget.isWaiting() {
-			return timeout, err
-		}
-		if ended := c.client.pauseAfter(ctx, asError(err)); ended != nil {
-			return 0, ended
-		}
-	}
-}
-
-// topicVisibility returns the shortest visibility timeout of the topics.
-func (c *Consumer) topicVisibility(ctx context.Context) (time.Duration, error) {
-	if c.err != nil {
-		return 0, c.err
-	}
-	if cached := c.visibility.Load(); cached != nil && time.Now().Before(cached.expires) {
-		return cached.timeout, nil
-	}
-	shortest := Forever
-	for _, topic := range c.topics {
-		var info api.QueueInfoResponse
-		err := c.client.send(ctx, &api.QueueInfoRequest{Topic: topic}, &info, callOptions{})
-		if err != nil && codeOf(err) != ErrNotFound {
-			return 0, err
-		}
-		timeout := fromMillis(info.VisibilityMs)
-		if timeout == 0 {
-			timeout = defaultVisibility
-		}
-		shortest = minDuration(shortest, timeout)
-	}
-	c.visibility.Store(&cachedVisibility{shortest, time.Now().Add(visibilityCacheTTL)})
-	return shortest, nil
 }
 
 // ConsumeOptions modify Consumer.Consume.

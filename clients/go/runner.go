@@ -20,9 +20,9 @@ type runner struct {
 	consumer  *Consumer
 	routeOf   func(topic string) *route
 	options   WorkerOptions
-	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
-	started   bool                        // A poll has succeeded.
-	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
+	declare   func(ctx context.Context, topic string) error // Optional. See declareAll.
+	started   atomic.Bool                                   // A poll has succeeded.
+	probe     *Consumer                                     // If set, the next poll takes one job from it. See isolate.
 	isolation isolationBudget
 	stopping  <-chan struct{}
 	stop      context.CancelFunc
@@ -78,52 +78,29 @@ func (r *runner) fail(err error) {
 // poll starts handlers until ctx ends, which is not an error.
 func (r *runner) poll(ctx, detached context.Context) error {
 	if r.declare != nil {
-		switched := r.consumer.client.cluster.Switched()
-		if err := r.retry(ctx, "cannot consume", true, r.declare); err != nil {
-			return err
-		}
-		var redeclaring sync.WaitGroup
-		defer redeclaring.Wait()
+		var declaring sync.WaitGroup
+		defer declaring.Wait()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		redeclaring.Add(1)
-		go func() {
-			defer redeclaring.Done()
-			r.redeclare(ctx, switched)
-		}()
+		r.declareAll(ctx, &declaring)
 	}
 	pollOnce := func(ctx context.Context) error { return r.pollOnce(ctx, detached) }
 	for ctx.Err() == nil {
-		if err := r.retry(ctx, "cannot consume", !r.started, pollOnce); err != nil {
+		if err := r.retry(ctx, "cannot consume", pollOnce); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// redeclare repeats the declarations after each switch, because a restored cluster may lack them.
-func (r *runner) redeclare(ctx context.Context, switched <-chan struct{}) {
-	for {
-		select {
-		case <-switched:
-		case <-ctx.Done():
-			return
-		}
-		switched = r.consumer.client.cluster.Switched()
-		if r.retry(ctx, "cannot restore the settings in the new cluster", false, r.declare) != nil {
-			return
-		}
-	}
-}
-
 // retry repeats a step until it succeeds or ctx ends. It returns the errors that end the worker.
-func (r *runner) retry(ctx context.Context, what string, isStartup bool, step func(context.Context) error) error {
+func (r *runner) retry(ctx context.Context, what string, step func(context.Context) error) error {
 	for pause := pollRetryFirst; ctx.Err() == nil; pause = minDuration(2*pause, pollRetryMax) {
 		err := step(ctx)
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return nil
-		case errors.Is(err, ErrClosed) || isStartup && isMisconfiguration(err) && !isOutage(err):
+		case errors.Is(err, ErrClosed) || !r.started.Load() && isMisconfiguration(err) && !isOutage(err):
 			return err
 		case isOutage(err) && codeOf(err) != ErrUnauthorized:
 			// The step has waited already, and must notice the end of the outage.
@@ -173,7 +150,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 		}
 		if consumer != r.consumer {
 			options.Wait = wait
-		} else if r.started {
+		} else if r.started.Load() {
 			options.Wait = pollWait
 		}
 	}
@@ -181,7 +158,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.started = true
+	r.started.Store(true)
 	for _, job := range jobs {
 		job.runner = r
 	}

@@ -141,5 +141,7 @@ func (c *Consumer) filter(test func(topic string) bool) *Consumer {
 	case len(c.topics):
 		return c
 	}
-	return c.client.Queues(topics, c.options)
+	subset := *c
+	subset.topics = topics
+	return &subset
 }

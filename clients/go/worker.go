@@ -222,20 +222,12 @@ func (w *Worker) Run(ctx context.Context) error {
 		return consumer.err
 	}
 	r := newRunner(consumer, func(topic string) *route { return w.handlers[topic].route }, w.options)
-	r.declare = w.declareAll
+	r.declare = w.declare
 	return r.run(ctx)
 }
 
-func (w *Worker) declareAll(ctx context.Context) error {
-	for _, topic := range w.topics {
-		if err := w.declare(ctx, topic, w.handlers[topic].options); err != nil {
-			return fmt.Errorf("cannot set up the handler of %q: %w", topic, err)
-		}
-	}
-	return nil
-}
-
-func (w *Worker) declare(ctx context.Context, topic string, o HandlerOptions) error {
+func (w *Worker) declare(ctx context.Context, topic string) error {
+	o := w.handlers[topic].options
 	if o.Backoff != 0 && o.MaxBackoff == 0 {
 		if o.MaxBackoff = defaultMaxBackoff; o.Backoff > o.MaxBackoff {
 			o.MaxBackoff = o.Backoff

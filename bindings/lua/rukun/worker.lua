@@ -1,6 +1,7 @@
 -- A worker with a handler for each topic. Made by client:worker(options).
 
-local notices = require "rukun.notices"
+local declarations = require "rukun.declarations"
+local stopping = require "rukun.stopping"
 local values = require "rukun.values"
 
 local BACKOFF_MAX_MS = 300000 -- that of a new topic
@@ -44,49 +45,18 @@ function Worker:handle(topic, handle, options)
     return self
 end
 
-local function declare(client, topic, handler)
-    if next(handler.settings) then
-        local ok, message, code, details = client:queue(topic):configure(handler.settings)
-        if not ok then return nil, message, code, details end
-    end
-    if not handler.schedule then return true end
-    return client:schedule(topic):set(handler.schedule)
-end
-
--- Returns a function that applies what the cluster still lacks. A restored one may lack all of it.
-local function declarer(self)
-    local declared, switches = {}, nil
-    return function()
-        local current = self.client:connection().switches
-        if current ~= switches then declared, switches = {}, current end
-        for _, topic in ipairs(self.topics) do
-            if not declared[topic] then
-                local ok, message, code, details = declare(self.client, topic, self.handlers[topic])
-                declared[topic] = ok
-                if code == "full" or code == "busy" then -- only running workers can free space
-                    notices.once(topic .. ": cannot apply the handler's settings yet: " .. message,
-                                 "declare " .. topic)
-                elseif not ok then
-                    return nil, "cannot set up the handler of " .. topic .. ": " .. message, code,
-                           details
-                end
-            end
-        end
-        return true
-    end
-end
-
 --- Applies the settings and schedules, and then works as queue:run does, with its options.
 function Worker:run(options)
     if not self.topics[1] then error("the worker has no handlers; call worker:handle", 2) end
     local source = self.client:queues(self.topics, { order = self.order })
-    local take, declare_all = source.take, declarer(self)
+    local take, pending = source.take, declarations.new(self.client, self.topics, self.handlers)
     function source.take(...)
-        local ok, message, code, details = declare_all()
+        local ok, message, code, details = pending:apply()
         if not ok then return nil, message, code, details end
         return take(...)
     end
-    return source:run(function(job) return self.handlers[job.topic].handle(job) end, options)
+    local function handle(job) return self.handlers[job.topic].handle(job) end
+    return stopping.finally(function() pending:close() end, source.run, source, handle, options)
 end
 
 return function(client, options)

@@ -6,12 +6,15 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 from typing import Any
 
 import rukun
 import rukun.aio
 
 _POLL_SECONDS = 20
+#: A queue that takes longer to respond gets a long poll, so that it does not hold up the others.
+_SLOW_QUEUE_SECONDS = 2
 
 
 class Fetcher:
@@ -28,16 +31,22 @@ class Fetcher:
     async def take(self, skipped: set[str], wait: float) -> list[rukun.aio.Job[Any]]:
         """Returns at most one job. It can return none before the wait is over."""
         for topic in [topic for topic, poll in self._polls.items() if poll.done()]:
-            self._polls.pop(topic).result()
+            poll = self._polls.pop(topic)
+            if poll.exception() is not None:  # its next response may be just as slow
+                self._start_poll(next(queue for queue in self._queues if queue.topic == topic))
+            poll.result()
         for _ in range(len(self._queues)):
             queue = self._queues[0]
             self._queues.rotate(-1)
             if queue.topic in skipped or queue.topic in self._polls:
                 continue
-            if jobs := await queue.take(visibility=self._visibility, keepalive=True):
-                return jobs
+            with contextlib.suppress(asyncio.TimeoutError):
+                if jobs := await asyncio.wait_for(
+                        queue.take(visibility=self._visibility, keepalive=True),
+                        _SLOW_QUEUE_SECONDS if wait > 0 and len(self._queues) > 1 else None):
+                    return jobs
             if wait > 0:
-                self._polls[queue.topic] = asyncio.create_task(self._poll(queue))
+                self._start_poll(queue)
         if wait > 0:
             self._wanted = self._polls.keys() - skipped
             try:
@@ -48,6 +57,9 @@ class Fetcher:
                 raise
         jobs, self._arrived, self._wanted = self._arrived, [], set()
         return jobs
+
+    def _start_poll(self, queue: rukun.aio.Queue) -> None:
+        self._polls[queue.topic] = asyncio.create_task(self._poll(queue))
 
     async def _poll(self, queue: rukun.aio.Queue) -> None:
         jobs: list[rukun.aio.Job[Any]] = []

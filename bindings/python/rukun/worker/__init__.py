@@ -225,17 +225,17 @@ class Worker:
         terminated: list[bool] = []
         self._has_unfinished_jobs = False
         with contextlib.closing(Loop()) as loop, \
-                termination.on_sigterm(functools.partial(terminated.append, True)):
+                termination.on_sigterm(functools.partial(terminated.append, True)), \
+                declarations.maintained(lambda: event.is_set() or terminated) as is_ready:
             dispatcher = Dispatcher(handlers, self._middleware, self.aio._calls, loop)
-            if not declarations.prepare(lambda pause: event.wait(pause) or terminated):
+            if not is_ready:
                 return True
             with self._living(loop):
                 log.info("rukun: worker %s serves %s with concurrency %d", consumer,
                          ", ".join(handlers), self.concurrency)
                 try:
-                    with declarations.maintained():
-                        if not terminated:
-                            threads.run()
+                    if not terminated:
+                        threads.run()
                 finally:
                     unfinished = [job for job in threads.unfinished() if not job.is_settled]
                     self._has_unfinished_jobs = bool(unfinished)

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from .. import _rukun, errors
 from ..client import Client
+from ..queues import SLOW_TOPIC_SECONDS
 
 log = logging.getLogger("rukun")
 
@@ -20,6 +23,7 @@ FATAL = (errors.Invalid, errors.OutOfBounds, errors.TooLarge, errors.Unauthorize
 #: part, so the outcome may be unknown.
 _FULL = (errors.Full, errors.Busy, errors.OutcomeUnknown)
 _RETRY_SECONDS = 1.0
+_STOP_CHECK_SECONDS = 0.05
 
 
 class Declaration(NamedTuple):
@@ -28,72 +32,105 @@ class Declaration(NamedTuple):
 
 
 class Declarations:
-    """Those of one run, by topic."""
+    """Those of one run, by topic. Each has its own thread while it is pending, so that an
+    unavailable topic does not hold up the others."""
 
     def __init__(self, client: Client, declarations: dict[str, Declaration]):
         self._client = client
-        self._declarations = declarations
-        self._switches = client.connection.switches
-        self._pending = set(declarations)
-        self._reported: set[str] = set()
-
-    def prepare(self, is_stopped_after: Callable[[float], object]) -> bool:
-        """Applies all that fit. Returns False if the worker was stopped first."""
-        pause = 0.0
-        while not is_stopped_after(pause):
-            try:
-                self._apply_pending()
-                return True
-            except FATAL:
-                raise
-            except errors.Error as error:
-                log.warning("rukun: the worker cannot start yet: %s", error)
-                pause = _RETRY_SECONDS
-        return False
+        self._declarations = {topic: each for topic, each in declarations.items()
+                              if each.settings or each.schedule is not None}
+        self._topic_count = len(declarations)
+        self._ended, self._cancel = threading.Event(), _rukun.cancel()
+        self._changed = threading.Condition()
+        self._unready = set(self._declarations)
+        self._is_starting = True
+        self._failure: Exception | None = None
 
     @contextlib.contextmanager
-    def maintained(self) -> Iterator[None]:
-        """Applies the others in the background."""
-        ended, cancel = threading.Event(), _rukun.cancel()
-
-        def maintain() -> None:
-            _rukun.cancel_use(cancel)
-            while not ended.wait(_RETRY_SECONDS):
-                try:
-                    self._apply_pending()
-                except errors.Error as error:
-                    if not ended.is_set():
-                        log.warning("rukun: the worker cannot declare its settings yet: %s", error)
-
-        thread = threading.Thread(target=maintain, daemon=True, name="rukun-declare")
+    def maintained(self, is_stopped: Callable[[], object]) -> Iterator[bool]:
+        """Applies them in the background. Yields True when the worker can poll, or False if it was
+        stopped first."""
+        if is_stopped():
+            yield False
+            return
+        thread = threading.Thread(target=self._maintain, daemon=True, name="rukun-declare")
         thread.start()
         try:
-            yield
+            yield self._wait(is_stopped)
         finally:
-            ended.set()
-            cancel.set()
+            self._ended.set()
+            self._cancel.set()
             thread.join()
 
-    def _apply_pending(self) -> None:
-        # A restored cluster lacks the settings and schedules that are newer than its backup.
-        if (switches := self._client.connection.switches) != self._switches:
-            self._switches, self._pending = switches, set(self._declarations)
-        for topic in filter(self._pending.__contains__, self._declarations):
-            self._apply(topic)
+    def _wait(self, is_stopped: Callable[[], object]) -> bool:
+        """Once one topic is ready, the others get a short time."""
+        until = math.inf
+        with self._changed:
+            while self._unready and self._failure is None and time.monotonic() < until:
+                if is_stopped():
+                    return False
+                if len(self._unready) < self._topic_count:
+                    until = min(until, time.monotonic() + SLOW_TOPIC_SECONDS)
+                self._changed.wait(_STOP_CHECK_SECONDS)
+            self._is_starting = False
+            if self._failure is not None:
+                raise self._failure
+        return True
 
-    def _apply(self, topic: str) -> None:
+    def _maintain(self) -> None:
+        threads: list[threading.Thread] = []
+        declared_at = None
+        while not self._ended.is_set():
+            # A restored cluster lacks the settings and schedules that are newer than its backup.
+            if (switches := self._client.connection.switches) != declared_at:
+                declared_at = switches
+                threads = [thread for thread in threads if thread.is_alive()]
+                for topic in self._declarations:
+                    threads.append(threading.Thread(target=self._declare, args=(topic, switches),
+                                                    daemon=True, name="rukun-declare"))
+                    threads[-1].start()
+            self._ended.wait(_RETRY_SECONDS)
+        for thread in threads:
+            thread.join()
+
+    def _declare(self, topic: str, switches: int) -> None:
+        """Retries until it succeeds, or until the thread of a later switch takes over."""
+        _rukun.cancel_use(self._cancel)
         settings, schedule = self._declarations[topic]
-        try:
-            if settings:
-                self._client.queue(topic).configure(**settings)
-            if schedule is not None:
-                self._client.call("schedule.set", name=topic, **schedule)
-            self._pending.discard(topic)
-        except FATAL as error:
+        was_full = False
+        while self._client.connection.switches == switches:
+            try:
+                if settings:
+                    self._client.queue(topic).configure(**settings)
+                if schedule is not None:
+                    self._client.call("schedule.set", name=topic, **schedule)
+                self._note_ready(topic)
+                return
+            except _FULL as error:
+                if not was_full and not self._ended.is_set():
+                    log.warning("rukun: %s: cannot apply the handler's settings yet, so the worker "
+                                "continues without them and retries: %s", topic, error)
+                was_full = True
+                self._note_ready(topic)
+            except Exception as error:
+                if self._ended.is_set() or self._fails_the_start(topic, error):
+                    return
+                log.warning("rukun: %s: the worker cannot %s yet: %s", topic,
+                            "start" if self._is_starting else "declare its settings", error)
+            if self._ended.wait(_RETRY_SECONDS):
+                return
+
+    def _note_ready(self, topic: str) -> None:
+        with self._changed:
+            self._unready.discard(topic)
+            self._changed.notify()
+
+    def _fails_the_start(self, topic: str, error: Exception) -> bool:
+        is_fatal = isinstance(error, FATAL) or not isinstance(error, errors.Error)
+        with self._changed:
+            if not (is_fatal and self._is_starting):
+                return False
             error.args = (f"cannot set up the handler of {topic!r}: {error}",)
-            raise
-        except _FULL as error:
-            if topic not in self._reported:
-                self._reported.add(topic)
-                log.warning("rukun: %s: cannot apply the handler's settings yet, so the worker "
-                            "continues without them and retries: %s", topic, error)
+            self._failure = self._failure or error
+            self._changed.notify()
+        return True

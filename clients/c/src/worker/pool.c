@@ -1,4 +1,5 @@
 /* pool.c - the threads that run the same topic take turns at one long poll. */
+#include "worker/visibility.h"
 #include "worker/worker.h"
 
 #include "base/alloc.h"
@@ -10,8 +11,6 @@ enum {
     ERROR_PAUSE_MS = 500,
     POSTPONE_MS = 1000,
     READY_MS = 1000, /* how long a consumed job may wait for a thread */
-    VISIBILITY_DEFAULT_MS = 30000,
-    VISIBILITY_KEPT_MS = 10000,
 };
 
 /* (lock) */
@@ -24,7 +23,7 @@ struct rk_pool {
     bool is_polling;
     bool has_backlog; /* the last consume got all the jobs that it asked for */
     /* Only the member that polls uses these. */
-    uint64_t visibility_ms, visibility_until_ms;
+    struct rk_visibility visibility;
     bool has_polled;
 };
 
@@ -104,46 +103,6 @@ void rk_pool_leave(struct rk_runner *runner)
     rk_free(pool);
 }
 
-/* Lowers *shortest_ms to the topic's visibility timeout. */
-static enum rk_status read_visibility(uint64_t *shortest_ms, rukun_client *client,
-                                      const char *topic, rukun_error *err)
-{
-    struct rk_request request;
-    struct rk_reply reply;
-    struct rk_call *call = NULL;
-    struct rk_arena arena;
-    rk_arena_init(&arena);
-    rk_request_about(&request, RK_OP_QUEUE_INFO, topic);
-    enum rk_status status = rk_call_run(&call, client, &request, 0, &arena, &reply, err);
-    if (status == RK_OK || status == RK_ENOENT) {
-        *shortest_ms =
-            rk_sooner(*shortest_ms, status == RK_OK && reply.topic_stats != NULL
-                                        ? reply.topic_stats->settings.visibility_ms
-                                        : VISIBILITY_DEFAULT_MS);
-        status = RK_OK;
-    }
-    rk_call_free(call);
-    rk_arena_fini(&arena);
-    return status;
-}
-
-static enum rk_status learn_visibility(const struct rk_runner *runner, rukun_error *err)
-{
-    struct rk_pool *pool = runner->pool;
-    uint64_t shortest_ms = UINT64_MAX;
-    if (runner->opts.visibility_ms != 0) pool->visibility_ms = runner->opts.visibility_ms;
-    if (runner->opts.visibility_ms != 0 || rk_now_ms() < pool->visibility_until_ms)
-        return RK_OK;
-    for (size_t i = 0; topic_at(runner, i) != NULL; i++) {
-        enum rk_status status =
-            read_visibility(&shortest_ms, runner->client, topic_at(runner, i), err);
-        if (status != RK_OK) return status;
-    }
-    pool->visibility_ms = shortest_ms;
-    pool->visibility_until_ms = rk_now_ms() + VISIBILITY_KEPT_MS;
-    return RK_OK;
-}
-
 /* Moves the admitted jobs of the batch to the runner, and returns the others. Suspects are
  * judged first, because the isolation of one excludes the rest. */
 static void triage(struct rk_runner *runner, struct rk_work_batch *batch)
@@ -183,22 +142,30 @@ static enum rk_status consume(struct rk_runner *runner, struct poll *poll, rukun
     if (batch == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     atomic_init(&batch->references, 1);
     if (!runner->is_acking) rk_cancel_restore(runner->cancel_state);
-    enum rk_status status = learn_visibility(runner, err);
     rukun_consume_opts opts;
     rukun_consume_opts_init(&opts);
     opts.consumer = runner->opts.consumer;
     opts.max = (uint32_t)rk_sooner(poll->max, RK_BATCH_MAX);
     opts.wait_ms = poll->wait_ms;
-    opts.visibility_ms = runner->pool->visibility_ms;
+    opts.visibility_ms = runner->opts.visibility_ms;
     opts.keepalive = 1;
     opts.topics = runner->opts.topics;
     opts.order = (rukun_topic_order)runner->opts.order;
+    const char *const single[] = {runner->topic, NULL};
+    const char *const *topics = opts.topics != NULL ? opts.topics : single;
+    struct rk_visibility *visibility = &runner->pool->visibility;
+    enum rk_status status = RK_OK;
+    if (opts.visibility_ms == 0)
+        status = rk_visibility_shortest(&opts.visibility_ms, visibility, runner->client,
+                                        topics, err);
     if (status == RK_OK)
         status = (enum rk_status)rukun_queue_consume(
             &batch->deliveries, runner->client, opts.topics == NULL ? runner->topic : NULL,
             &opts, err);
     (void)rk_cancel_disable();
     poll->is_full = rukun_deliveries_count(batch->deliveries) == opts.max;
+    if (runner->opts.visibility_ms == 0)
+        rk_visibility_note(visibility, topics, batch->deliveries);
     if (status == RK_OK) triage(runner, batch);
     runner->batch = NULL;
     rk_work_batch_release(batch);

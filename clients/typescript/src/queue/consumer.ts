@@ -139,7 +139,7 @@ export class Consumer<T = unknown> {
 
   /** @internal */
   async serve(routeOf: (topic: string) => Route<T>, options: RunOptions<T>,
-    declare?: (options: CallOptions) => Promise<void>): Promise<RunResult> {
+    declare?: (topic: string, options: CallOptions) => Promise<void>): Promise<RunResult> {
     checkSignal(options.signal);
     const onError = options.onError ?? ((error: unknown, job?: Job<T>): void => {
       const what = job === undefined ? `cannot consume from ${this.topics.join(", ")}`

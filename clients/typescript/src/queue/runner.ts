@@ -15,6 +15,7 @@ import { Keepalives } from "./keepalive";
 import { HandlerObserver, Route } from "./route";
 import { Settler } from "./settling";
 import { BATCH_MAX, Source } from "./source";
+import { SLOW_TOPIC_MS } from "./visibility";
 import { watch } from "./watch";
 
 const POLL_MS = 20_000;
@@ -38,8 +39,8 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 /** Validated options of `run`. */
 export interface RunnerSettings<T> {
   routeOf: (topic: string) => Route<T>;
-  /** Runs before the first poll, and after each switch to another cluster. */
-  declare: ((options: CallOptions) => Promise<void>) | undefined;
+  /** Runs for each topic before the first poll, and after each switch to another cluster. */
+  declare: ((topic: string, options: CallOptions) => Promise<void>) | undefined;
   onError: (error: unknown, job?: Job<T>) => unknown;
   concurrency: number;
   visibilityMs: number | undefined;
@@ -225,22 +226,34 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     }
   }
 
+  /** Once one topic is ready, the others get a short time, and then continue in the background. */
   private async poll(): Promise<void> {
     const { declare, deadlineMs } = this.settings;
     const { signal } = this.stopping;
-    const { switchListeners } = this.source.core;
+    const { topics, core: { switchListeners } } = this.source;
+    const unready = new Set(declare && topics);
+    const declareTopic = async (topic: string): Promise<void> => {
+      const noteReady = (): void => {
+        if (unready.delete(topic)) this.wake();
+      };
+      await declare?.(topic, { signal, deadlineMs }).then(noteReady, (error: unknown) => {
+        if (isRukunError(error, "full")) noteReady(); // Only a running worker can free space.
+        throw error;
+      });
+    };
     // A restored cluster may lack the settings and schedules.
-    let declared = Promise.resolve();
+    let declared = topics.map(() => Promise.resolve());
     const redeclare = (): void => {
-      if (!declare) return;
-      declared = declared.then(() => this.retry(() => declare({ signal, deadlineMs })));
+      declared = declared.map((last, at) =>
+        last.then(() => this.retry(() => declareTopic(topics[at]))));
     };
     switchListeners.add(redeclare);
     redeclare();
-    if (declare) await declared;
+    while (unready.size === topics.length && !signal.aborted) await this.changed();
+    await this.waitWhile(now() + SLOW_TOPIC_MS, () => unready.size > 0);
     while (!signal.aborted) await this.retry(() => this.receive());
     switchListeners.delete(redeclare);
-    await declared;
+    await Promise.all(declared);
   }
 
   /** Repeats a step until it succeeds or the worker stops. */

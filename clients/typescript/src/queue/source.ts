@@ -2,18 +2,16 @@
 
 import { now } from "../core/clock";
 import { CallOptions, Core } from "../core/core";
-import { outlast, pauseOrThrow } from "../core/outage";
+import { pauseOrThrow } from "../core/outage";
 import { isRukunError } from "../errors";
 import { QueueConsumeRequest, QueueConsumeResponse } from "../generated/api";
 import { Job } from "./job";
 import { Keepalives } from "./keepalive";
 import { cleanUp, requeue, returnUnclaimed } from "./requeue";
+import { VISIBILITY_DEFAULT_MS, VisibilityCache } from "./visibility";
 
 /** The most messages or IDs in one request. */
 export const BATCH_MAX = 1000;
-/** The visibility timeout of a new topic. */
-const VISIBILITY_DEFAULT_MS = 30_000;
-const VISIBILITY_CACHE_MS = 10_000;
 /** Longer waits take several requests. */
 export const POLL_MAX_MS = 300_000;
 
@@ -29,34 +27,17 @@ export interface Poll {
 }
 
 export class Source<T> {
-  private knownVisibilityMs = VISIBILITY_DEFAULT_MS;
-  private visibilityExpiresAt = -Infinity;
-
   constructor(readonly core: Core, readonly topics: readonly string[],
-    private readonly order?: QueueConsumeRequest["order"], private readonly consumer?: string) {}
+    private readonly order?: QueueConsumeRequest["order"], private readonly consumer?: string,
+    private readonly visibility = new VisibilityCache(core, topics.length > 1)) {}
 
   /**
-   * The shortest visibility timeout of the topics, cached for a few seconds.
+   * The shortest visibility timeout of the topics.
    *
-   * @param until The time until which the lookup outlasts an outage.
+   * @param until The time until which the lookup of a single topic outlasts an outage.
    */
-  async visibilityMs({ signal, deadlineMs }: CallOptions, until: number): Promise<number> {
-    if (now() >= this.visibilityExpiresAt) {
-      const { core } = this;
-      const timeouts = await Promise.all(this.topics.map(async (topic) => {
-        try {
-          const info = await outlast(core, until, signal,
-            () => core.request("queue.info", { topic }, { signal, deadlineMs, isPart: true }));
-          return info.visibility_ms;
-        } catch (error) {
-          if (isRukunError(error, "not_found")) return VISIBILITY_DEFAULT_MS;
-          throw error;
-        }
-      }));
-      this.knownVisibilityMs = Math.min(...timeouts);
-      this.visibilityExpiresAt = now() + VISIBILITY_CACHE_MS;
-    }
-    return this.knownVisibilityMs;
+  visibilityMs(call: CallOptions, until: number): Promise<number> {
+    return this.visibility.shortestMs(this.topics, call, until);
   }
 
   /**
@@ -83,11 +64,12 @@ export class Source<T> {
   filter(test: (topic: string) => boolean): Source<T> | undefined {
     const topics = this.topics.filter(test);
     if (topics.length === this.topics.length) return this;
-    return topics.length > 0 ? new Source(this.core, topics, this.order, this.consumer) : undefined;
+    return topics.length === 0 ? undefined
+      : new Source(this.core, topics, this.order, this.consumer, this.visibility);
   }
 
   forgetVisibility(): void {
-    this.visibilityExpiresAt = -Infinity;
+    this.visibility.forget();
   }
 
   /** Waits until the time `until`. Deliveries that arrive after an abort are requeued. */
@@ -135,6 +117,7 @@ export class Source<T> {
       if (messages.length === 0 && leftMs > POLL_MAX_MS) continue;
       return messages.map((delivery) => {
         const job = new Job<T>(core, delivery, topics[0], poll.stop);
+        this.visibility.noteDelivery(job.topic);
         if (poll.keepalive && visibilityMs !== undefined) {
           job.keepalive = Keepalives.of(core).start(job, visibilityMs, requestedAt);
         }

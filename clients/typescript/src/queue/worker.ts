@@ -82,12 +82,11 @@ export class Worker {
     const routes = new Map(handlers.map(([topic, { handler, options: own }]) =>
       [topic, new Route(withMiddleware(handler, this.middleware), own, options)]));
     return await consumer.serve((topic) => routes.get(topic) as Route<unknown>, options,
-      async (call) => {
-        for (const [topic, { options: own }] of handlers) await this.declare(topic, own, call);
-      });
+      (topic, call) => this.declare(topic, call));
   }
 
-  private async declare(topic: string, options: HandlerOptions, call: CallOptions): Promise<void> {
+  private async declare(topic: string, call: CallOptions): Promise<void> {
+    const { options } = this.handlers.get(topic) as Registration;
     const { deliveriesMax, retryMs, retryJitterMs, keepMs, deadTopic, schedule } = options;
     const retryMaxMs = options.retryMaxMs ??
       (retryMs === undefined ? undefined : Math.max(retryMs, RETRY_MAX_MS));

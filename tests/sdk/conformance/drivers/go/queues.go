@@ -182,7 +182,12 @@ func run(ctx context.Context, c *command) (fields, error) {
 		err = c.consumer().Run(ctx, c.handle, optionsOf(c, options)...)
 	} else {
 		worker := c.client().NewWorker(options)
-		worker.Handle(c.Topic, c.handle, rukun.HandlerOptions{MaxDeliveries: c.DeliveriesMax})
+		if c.Topics == nil {
+			c.Topics = []string{c.Topic}
+		}
+		for _, topic := range c.Topics {
+			worker.Handle(topic, c.handle, rukun.HandlerOptions{MaxDeliveries: c.DeliveriesMax})
+		}
 		err = worker.Run(ctx)
 	}
 	if errors.Is(err, rukun.ErrShutdownTimeout) {

@@ -195,9 +195,12 @@ operations["queue.run"] = function(command)
     if limit then let_stop_cancel(limit) end
     local function run(handle, options)
         if not command.deliveries_max then return queue:run(handle, options) end
-        command.is_idle = true -- such a worker gets no job
-        return clients[command.client]:worker()
-            :handle(command.topic, handle, { retries = command.deliveries_max - 1 }):run(options)
+        command.is_idle = true -- such a worker is stopped only while it has no job
+        local worker = clients[command.client]:worker()
+        for _, topic in ipairs(command.topics or { command.topic }) do
+            worker:handle(topic, handle, { retries = command.deliveries_max - 1 })
+        end
+        return worker:run(options)
     end
     local ok, message, code, details = run(function(job)
         if command.quick then return not command.is_stopped end

@@ -12,7 +12,7 @@ LACKS = {"failing_run": "queue.run repeats a poll after any error",
          "run_cancel": "a thread cannot be cancelled",
          "run_on_error": "a worker reports to the logger"}
 OFFERS = {"memoize", "hashed_keys", "runtime", "main_thread", "thread_exceptions",
-          "deferred_iterators", "deferred_promises", "returned_follow_ups"}
+          "declarations", "deferred_iterators", "deferred_promises", "returned_follow_ups"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

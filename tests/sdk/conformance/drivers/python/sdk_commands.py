@@ -381,10 +381,12 @@ class Commands(TenantCommands):
         return {"limit": limit and self._limiter(command | limit), **given}
 
     def worker(self, command: Fields, client: rukun.Client, handle: Callable[[Any], Any]) -> Any:
-        """Only a `Worker` has middleware."""
+        """Only a `Worker` has middleware and declarations."""
         app = rukun.worker.Worker(client, **options(command, "concurrency", "visibility_ms"))
-        app.handler(command["topic"], **options(command, "timeout_ms"))(handle)
-        for number, behavior in enumerate(command["middleware"]):
+        retries = command["deliveries_max"] - 1 if "deliveries_max" in command else None
+        for topic in command.get("topics") or [command["topic"]]:
+            app.handler(topic, retries=retries, **options(command, "timeout_ms"))(handle)
+        for number, behavior in enumerate(command.get("middleware", [])):
             app.around(functools.partial(layer, command, number, behavior))
         return app
 

@@ -92,7 +92,7 @@ class ThreadCommands(Commands):
         stop = self._stops[command["id"]]
         if command.get("stopped"):
             stop.set()
-        if "middleware" in command:
+        if "middleware" in command or "deliveries_max" in command:
             self.worker(command, self.client(command), handle).run(stop=stop)
         else:
             self.queue(command).run(handle, stop=stop, **self.run_options(command))

@@ -124,9 +124,11 @@ export const queueHandlers: Handlers = {
     };
     const worker = task.client.worker();
     c.middleware?.forEach((behavior, number) => worker.use(layer(task, number, behavior)));
+    for (const topic of consumer.topics) {
+      worker.handle(topic, handle, { deliveriesMax: c.deliveries_max });
+    }
     const { unfinished } = await (c.deliveries_max === undefined && !c.middleware ?
-      consumer.run(handle, options)
-      : worker.handle(c.topic, handle, { deliveriesMax: c.deliveries_max }).run(options));
+      consumer.run(handle, options) : worker.run(options));
     return { unfinished: unfinished > 0 };
   },
 

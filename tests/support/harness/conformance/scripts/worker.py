@@ -20,12 +20,14 @@ class Worker(Script):
     Polls are unordered. A request about deliveries has the field `jobs`, a list of their data."""
 
     def __init__(self, sdk: Sdk, concurrency: int = 1, client: Fields | None = None,
-                 methods: Sequence[str] = (), has_two_topics: bool = False, **options: Any):
+                 methods: Sequence[str] = (), has_two_topics: bool = False,
+                 unordered: Sequence[str] = (), ignored: Sequence[str] = (), **options: Any):
         """The script also gets the requests of `methods`."""
         self._data: dict[str, str] = {}
         self._deliveries: dict[str, Fields] = {}
         super().__init__(sdk, [*_METHODS, *methods], **client or {})
-        self.unordered.add("queue.consume")
+        self.unordered.update(["queue.consume", *unordered])
+        self.ignored.update(ignored)
         self.topic = sdk.topic(retry_ms=LONG_MS, retry_max_ms=LONG_MS)
         self.topics = [self.topic, sdk.topic("second")] if has_two_topics else [self.topic]
         self.options = {name: value for name, value in {
