@@ -188,6 +188,7 @@ func (k *call) encode(request api.Request, operation *api.Operation) error {
 	}
 	k.request.Fields = kept
 	k.target.Locks = operation.Route == api.RouteZero
+	k.target.PrefersLeader = operation.Route == api.RouteTopic
 	k.target.Large, k.target.Waits = len(data) >= largeRequestSize, k.request.Waits
 	return nil
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/alloc.h"
+#include "base/slot.h"
 #include "net/envelope.h"
 #include "util/unwind.h"
 
@@ -163,6 +164,9 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     }
     pthread_mutex_lock(&client->lock);
     call->group = rk_topology_group(client, request, info);
+    if (request->topics.count > 0)
+        call->preferred_group =
+            client->topology->slots[rk_slot_of_topic(request->topics.items[0])];
     call->switches = client->topology->switches;
     client->calls->features->created(call, request);
     rk_call_number(call);

@@ -85,6 +85,16 @@ struct rk_link *rk_nodes_select(struct rukun_client *client, uint32_t group, uin
     return link;
 }
 
+struct rk_link *rk_nodes_serving_leader(struct rukun_client *client, uint32_t group,
+                                        uint64_t now)
+{
+    const struct rk_node *node = rk_topology_node(client, client->topology->leaders[group]);
+    bool may_forward = false;
+    struct rk_link *link =
+        node != NULL ? select_leader(client, node, now, &may_forward) : NULL;
+    return link != NULL && !may_forward && link->failing_ms == 0 ? link : NULL;
+}
+
 bool rk_nodes_reject_token(const struct rukun_client *client)
 {
     const struct rk_transport *transport = client->transport;

@@ -10,6 +10,10 @@
  * none yet. *may_forward: the node may not be the leader. */
 struct rk_link *rk_nodes_select(struct rukun_client *client, uint32_t group, uint64_t now,
                                 bool *may_forward);
+/* The open connection to the group's leader, if that serves. Otherwise NULL, and the client
+ * starts to connect. */
+struct rk_link *rk_nodes_serving_leader(struct rukun_client *client, uint32_t group,
+                                        uint64_t now);
 /* The open connection to this node, or else to its advertised address, or NULL. */
 struct rk_link *rk_nodes_find(struct rukun_client *client, const struct rk_node *node);
 /* Whether the cluster rejects the token. A node that does so does not name its cluster, so

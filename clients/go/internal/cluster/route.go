@@ -27,6 +27,8 @@ type Target struct {
 	Slots []int // otherwise it goes to the group of these slots, if they have a common one
 	Large bool  // it takes long to send
 	Waits bool  // it is a long poll
+	// PrefersLeader sends it to the leader of the first slot, if the slots have no common group.
+	PrefersLeader bool
 }
 
 // Route is where to send a request.
@@ -49,6 +51,11 @@ func (c *Cluster) Route(target *Target, waitingSince time.Time) Route {
 	defer c.mu.Unlock()
 	route := Route{Group: c.topology.groupOf(target), Switches: c.switches.Load()}
 	main, forward := c.selectNode(route.Group)
+	if route.Group == AnyGroup && target.PrefersLeader && len(target.Slots) > 0 {
+		if l := c.leaderLink(int(c.topology.slots[target.Slots[0]])); l != nil && !l.failing.Load() {
+			main = l
+		}
+	}
 	switch {
 	case main == nil:
 		c.noteNoRoute()
@@ -78,14 +85,20 @@ func (c *Cluster) Route(target *Target, waitingSince time.Time) Route {
 func (c *Cluster) LockLeader() (*transport.Conn, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	name := c.topology.groups[LockGroup].leader
-	if l := c.linkOf(name); l != nil {
+	if l := c.leaderLink(LockGroup); l != nil {
 		return l.conn, c.changed
 	}
-	if leader, known := c.topology.nodes[name]; known {
+	return nil, c.changed
+}
+
+// leaderLink returns the connected link to the leader of a group, or starts to open it.
+func (c *Cluster) leaderLink(group int) *link {
+	name := c.topology.groups[group].leader
+	l := c.linkOf(name)
+	if leader, known := c.topology.nodes[name]; l == nil && known {
 		c.connect(c.linkTo(leader.rpc))
 	}
-	return nil, c.changed
+	return l
 }
 
 // linkOf returns a link whose connection leads to the named node, or nil.

@@ -117,7 +117,7 @@ export class Cluster implements LinkOwner {
   route(call: Call, time: number): Connection | undefined {
     call.group = call.info.route === "zero" ? 0 : call.slots && this.topology.groupOf(call.slots);
     const leader = call.group === undefined ? undefined : this.topology.leaderOf(call.group);
-    const link = call.group === undefined ? this.anyLink() :
+    const link = call.group === undefined ? this.preferredLink(call, time) ?? this.anyLink() :
       leader && (this.linkByNode.get(leader.name) ?? this.forwarder(leader.rpc, time));
     if (!link && !this.health.isTroubled) {
       this.doubt(time + REFRESH_FIRST_MS);
@@ -328,6 +328,15 @@ export class Cluster implements LinkOwner {
     // The other nodes may reach the leader although this client cannot, as behind NAT.
     this.doubt(time + REFRESH_FORWARDING_MS);
     return this.anyLink();
+  }
+
+  /** A consume from several groups costs a leader less, and then depends on no further node. */
+  private preferredLink({ info, slots }: Call, time: number): Link | undefined {
+    if (info.route !== "topic" || !slots) return undefined;
+    const leader = this.topology.leaderOf(this.topology.groupOf([slots[0]]) as number);
+    const link = leader && this.linkByNode.get(leader.name);
+    if (leader && !link) this.linkTo(leader.rpc).connect(time);
+    return link?.failingSince === undefined ? link : undefined;
   }
 
   private isMember({ connection }: Link): boolean {
