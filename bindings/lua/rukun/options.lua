@@ -63,6 +63,14 @@ function options.topics(list)
     return topics
 end
 
+--- The order of several topics, or nil.
+function options.order(order)
+    if order ~= nil and order ~= "strict" and order ~= "round_robin" and order ~= "rotate" then
+        error("order: expected strict, round_robin or rotate, got " .. tostring(order), 3)
+    end
+    return order
+end
+
 --- A copy of the tags of a cache entry, or nil if it has none.
 function options.tags(list, level)
     if list == nil then return nil end

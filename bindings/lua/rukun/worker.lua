@@ -60,6 +60,6 @@ function Worker:run(options)
 end
 
 return function(client, options)
-    local order = values.check(options, values.set("order")).order or "round_robin"
+    local order = values.order(values.check(options, values.set("order")).order) or "round_robin"
     return setmetatable({ client = client, order = order, topics = {}, handlers = {} }, Worker)
 end

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import time
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import _rukun, errors, paging, values
@@ -33,7 +33,10 @@ class Queues(Consumer):
     Where a keepalive or a batch needs a visibility timeout and none is given, the shortest one
     of the topics applies to all."""
 
-    def __init__(self, client: Client, topics: Iterable[str], order: Order, consumer: str | None):
+    def __init__(self, client: Client, topics: Sequence[str], order: Order, consumer: str | None):
+        if isinstance(first := next(iter(topics), ""), (list, tuple, set)):
+            raise TypeError(f"topics: expected str, got {type(first).__name__}; unpack it, as in "
+                            "queues(*topics)")
         names = list(dict.fromkeys(values.texts(topics, "topics")))
         if not 1 <= len(names) <= _TOPICS_MAX:
             raise ValueError(f"topics: got {len(names)}; pass 1 to {_TOPICS_MAX}")

@@ -18,6 +18,13 @@ describe("handlers", () => {
     throw error;
   };
 
+  it("rejects an unknown order at once, even for one topic", () => {
+    const options = { order: "roundRobin" as "round_robin" };
+    const expected = { code: "invalid", field: "order", message: /round_robin.*"roundRobin"/ };
+    assert.throws(() => fixture.client.queues(["a"], options), expected);
+    assert.throws(() => fixture.client.worker(options), expected);
+  });
+
   it("declares its topics, also after a switch, and routes their jobs", async () => {
     const [first, second, stop] = [fixture.queue(), fixture.queue(), new AbortController()];
     await first.publish(1);

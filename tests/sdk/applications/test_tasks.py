@@ -210,3 +210,23 @@ def test_mypy_rejects_exactly_the_wrong_lines():
     found = {int(line.split(":")[1]) for line in done.stdout.splitlines() if ": error:" in line}
     assert found == {number for number, line in enumerate(program.read_text().splitlines(), 1)
                      if line.endswith("# wrong")}, done.stdout + done.stderr
+
+
+@dataclasses.dataclass
+class Export:
+    month: str
+    pages: int
+
+
+@pytest.mark.parametrize("kind, payload, problem", [
+    (Export, Export("x", "3"), "pages: a reader would get int instead of str"),
+    (Order, Order(NOW, [Line(uuid.UUID(int=1), "2.5")]),
+     "lines.0.price: a reader would get float instead of str"),
+    (dict[str, int], {"a": 1, "b": "2"}, "b: a reader would get int instead of str"),
+    (Order, RushOrder(NOW, [], 2), "a reader would get Order instead of RushOrder"),
+    (Login, Login(password="hunter2"), "password: a reader would get another value; look for a "
+     "secret or excluded field, or a validator that changes its input again")])
+def test_a_payload_that_would_change_names_the_field(kind, payload, problem):
+    with pytest.raises(ValueError) as raised:
+        rukun.Task("t", kind).encode(payload)
+    assert str(raised.value) == f"the payload of 't' is invalid: {problem}"

@@ -51,6 +51,17 @@ def test_lua_tasks(cluster):
     """)
 
 
+def test_an_unknown_order_is_rejected_at_once(node):
+    lua(node.address, """
+        local options = { order = "round-robin" }
+        for _, make in ipairs({ function() client:queues({ "a" }, options) end,
+                                function() client:worker(options) end }) do
+            local ok, message = pcall(make)
+            assert(not ok and message:find("order: .*round_robin.*got round%-robin"), message)
+        end
+    """)
+
+
 def test_a_job_is_kept_alive_with_the_timeout_of_its_own_topic(cluster):
     lua(endpoints_of(cluster), """
         local long = client:queue("own/long")

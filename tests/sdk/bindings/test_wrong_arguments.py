@@ -9,6 +9,7 @@ import time
 import pytest
 import rukun
 import rukun.aio
+import rukun.worker
 
 WRONG = {
     "limit: .* got 0": (ValueError, lambda c: c.semaphore("s", 0)),
@@ -50,6 +51,9 @@ WRONG = {
         rukun.NotFound, lambda c: c.call("lock.inof", resource="a")),
     "near: expected bool or rukun.Near, got int": (TypeError, lambda c: c.cache(near=5)),
     "handle: expected a function, got str": (TypeError, lambda c: c.queue("t").run("handle")),
+    r"topics: expected str, got list; .* queues\(\*topics\)": (
+        TypeError, lambda c: c.queues(["a", "b"])),
+    "order: .* got 'round-robin'": (ValueError, lambda c: c.queues("a", order="round-robin")),
     "concurrency: .* got 0": (ValueError, lambda c: c.queue("t").run(print, concurrency=0)),
 }
 
@@ -70,6 +74,14 @@ def test_wrong_arguments_in_a_loop(node, text):
             with pytest.raises(kind, match="^" + text):
                 await call(client)
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("name, value", [
+    ("order", "round-robin"), ("concurrency", 0), ("visibility", 0), ("shutdown_timeout", "5"),
+    ("hung_handlers_max", 0)])
+def test_a_worker_checks_its_options_when_it_is_created(client, name, value):
+    with pytest.raises((TypeError, ValueError), match=f"^{name}: "):
+        rukun.worker.Worker(client, **{name: value})
 
 
 def test_a_client_is_no_value(client):

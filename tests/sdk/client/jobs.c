@@ -379,6 +379,9 @@ static void test_several_topics_and_ack(void)
     OK(rukun_queue_consume(&jobs, client, NULL, &opts, &err));
     CHECK(rukun_deliveries_count(jobs) == 0);
     rukun_deliveries_free(jobs);
+    opts.topics = NULL;
+    opts.order = (rukun_topic_order)3;
+    CHECK(rukun_queue_consume(&jobs, client, "c/t4", &opts, &err) == RUKUN_ERANGE);
 }
 
 static void test_schedules(void)

@@ -31,10 +31,7 @@ class Schema:
             raise ValueError(f"{self._subject} has no JSON form: {error}") from error
         received = self.decode(data)
         if not (value == received or equality.is_equal(value, received)):
-            raise ValueError(
-                f"{self._subject} is invalid: a reader would get a value that differs from this "
-                f"{type(value).__name__}; look for a wrong type, a subclass, a secret or excluded "
-                "field, or a validator that changes its input again")
+            raise ValueError(f"{self._subject} is invalid: {_difference(value, received)}")
         return values.Json(data)
 
     def decode(self, data: bytes, encoding: int = _rukun.JSON) -> Any:
@@ -46,6 +43,28 @@ class Schema:
             raise ValueError(f"{self._subject} is invalid: {_problems(error)}") from None
         except TypeError as error:
             raise ValueError(f"{self._subject} has no JSON form: {error}") from error
+
+
+def _parts(value: Any) -> dict[Any, Any]:
+    if equality.has_fields(type(value)):
+        return equality.fields_of(value)
+    if isinstance(value, (list, tuple)):
+        return dict(enumerate(value))
+    return value if isinstance(value, dict) else {}
+
+
+def _difference(sent: Any, received: Any, path: tuple[Any, ...] = ()) -> str:
+    """Names the first field that would change, without its value."""
+    place = f"{'.'.join(map(str, path))}: " if path else ""
+    if type(sent) is not type(received) and {type(sent), type(received)} != {list, tuple}:
+        return (f"{place}a reader would get {type(received).__name__} instead of "
+                f"{type(sent).__name__}")
+    others = _parts(received)
+    for name, item in _parts(sent).items():
+        if name in others and not equality.is_equal(item, others[name]):
+            return _difference(item, others[name], (*path, name))
+    return (f"{place}a reader would get another value; look for a secret or excluded field, or a "
+            "validator that changes its input again")
 
 
 def _problems(error: Any) -> str:

@@ -27,7 +27,7 @@ from ..client import Client, deadline
 from ..handling.limits import Limits
 from ..job import Job
 from ..limiter import Limiter
-from ..queues import Order
+from ..queues import Order, checked_order
 from ..tasks import Task
 from ..values import Duration
 from . import lifespan as lifespans
@@ -74,6 +74,11 @@ class Worker:
                  shutdown_timeout: Duration | None = 25, hung_handlers_max: int | None = None,
                  lifespan: Callable[[Worker], Any] | None = None):
         values.function(lifespan, "lifespan")
+        checked_order(order)
+        values.number(concurrency, "concurrency")
+        values.number(hung_handlers_max, "hung_handlers_max")
+        values.positive(visibility, "visibility")
+        _grace(shutdown_timeout)
         if client is not None and not isinstance(client, Client):
             raise TypeError(f"client: expected a blocking rukun.Client, got {client!r}")
         self.client = client or Client(connect=False)
@@ -205,8 +210,7 @@ class Worker:
         handlers = self._selected(topics)
         consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
         source = self.client.queues(*handlers, order=self.order, consumer=consumer)
-        grace = math.inf if self.shutdown_timeout is None else \
-            values.seconds(self.shutdown_timeout, "shutdown_timeout")
+        grace = _grace(self.shutdown_timeout)
 
         def handle(job: Job[Any]) -> Any:
             try:
@@ -269,6 +273,10 @@ class Worker:
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"
+
+
+def _grace(timeout: Duration | None) -> float:
+    return math.inf if timeout is None else values.seconds(timeout, "shutdown_timeout")
 
 
 def _retry_settings(retries: int | None, backoff: Duration | None,

@@ -127,9 +127,6 @@ static enum rk_status topics_fill(struct rk_request *request,
 {
     static const uint8_t orders[] = {RK_ORDER_STRICT, RK_ORDER_ROUND_ROBIN,
                                      RK_ORDER_ROTATE};
-    if ((unsigned)opts->order > RUKUN_ORDER_ROTATE)
-        return rk_error_set(err, RK_ERANGE, "order: %d is out of range (0 to 2)",
-                            (int)opts->order);
     uint32_t count = 0;
     for (; count <= RK_CONSUME_TOPICS_MAX && opts->topics[count] != NULL; count++)
         names[count] = rk_slice_of_string(opts->topics[count]);
@@ -165,6 +162,9 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
     if (status == RK_OK)
         status = rk_queue_request(&request, RK_OP_QUEUE_CONSUME, client, "topic",
                                   opts->topics != NULL ? "" : topic, err);
+    if (status == RK_OK && (unsigned)opts->order > RUKUN_ORDER_ROTATE)
+        return rk_error_set(err, RK_ERANGE, "order: %d is out of range (0 to 2)",
+                            (int)opts->order);
     if (status == RK_OK && opts->topics != NULL)
         status = topics_fill(&request, names, opts, err);
     if (status != RK_OK) return status;

@@ -1,6 +1,6 @@
 // The three ways to receive jobs, for one topic or several: take, consume and run.
 
-import { checkOptions, checkSignal, invalid } from "../core/arguments";
+import { checkOptions, checkSignal, describe, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { withHandlerSignal } from "../core/handler-scope";
 import {
@@ -73,8 +73,16 @@ const TAKE_OPTIONS = optionNames<TakeOptions>("max", "waitMs", "visibilityMs", "
 export const RUN_OPTIONS = optionNames<RunOptions>(
   "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError", "timeoutMs", "limiter",
   "nonBlocking", "hungHandlersMax");
+const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
+
 /** @internal */
-export const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
+export function checkConsumerOptions(options: ConsumerOptions): void {
+  checkOptions(options, CONSUMER_OPTIONS);
+  if (!["strict", "round_robin", "rotate"].includes(options.order ?? "strict")) {
+    throw invalid("order",
+      `expected strict, round_robin or rotate, got ${describe(options.order)}`);
+  }
+}
 
 function visibilityOf({ visibilityMs }: { visibilityMs?: number }): number | undefined {
   return visibilityMs === undefined ? undefined : checkVisibility(visibilityMs);
@@ -99,7 +107,7 @@ export class Consumer<T = unknown> {
 
   /** @internal */
   constructor(core: Core, topics: Iterable<string>, options: ConsumerOptions) {
-    checkOptions(options, CONSUMER_OPTIONS);
+    checkConsumerOptions(options);
     const names = [...new Set(list("topics", topics))].map((name) => requiredName("topic", name));
     if (names.length < 1 || names.length > TOPICS_MAX) {
       throw invalid("topics", `got ${names.length}; pass 1 to ${TOPICS_MAX}`);

@@ -6,7 +6,7 @@ import { requiredName, requireFunction } from "../fields";
 import type { TopicSettings } from "../generated/api";
 import { Schedule, ScheduleOptions } from "../schedule";
 import {
-  Consumer, CONSUMER_OPTIONS, ConsumerOptions, RUN_OPTIONS, RunOptions, RunResult,
+  checkConsumerOptions, Consumer, ConsumerOptions, RUN_OPTIONS, RunOptions, RunResult,
 } from "./consumer";
 import { Job } from "./job";
 import { Middleware, withMiddleware } from "./middleware";
@@ -47,7 +47,7 @@ export class Worker {
 
   /** @internal */
   constructor(private readonly core: Core, private readonly options: WorkerOptions) {
-    checkOptions(options, CONSUMER_OPTIONS);
+    checkConsumerOptions(options);
   }
 
   /** Adds middleware for all handlers. The first is outermost. Call it before `run`. */
