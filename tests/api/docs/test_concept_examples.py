@@ -17,7 +17,7 @@ from harness.rukun_cluster import Cluster
 DOCS = ROOT / "docs"
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.DOTALL | re.MULTILINE)
 PAGES = ["README.md", "clients/workers.md", "recipes/changing-a-topic.md",
-         "recipes/webhooks.md", "recipes/reindexing.md",
+         "recipes/webhooks.md", "recipes/reindexing.md", "recipes/deleting-a-tenant.md",
          *(f"concepts/{path.name}" for path in sorted(DOCS.glob("concepts/*.md"))
            if BLOCK.search(path.read_text()))]
 
