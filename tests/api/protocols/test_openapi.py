@@ -433,7 +433,8 @@ def use_caches(api):
     assert api.call("cache.put", {"cache": cache, "key": "k", "value": 1,
                                   "if_version": 0}).status in (409, 412)
     api.do("cache.delete", cache=cache, keys=["k", "missing"])
-    api.do("cache.configure", cache=cache, bytes_max=1 << 20)
+    limited = api.call("cache.configure", {"cache": cache, "bytes_max": 1 << 20})
+    assert limited.status == (200 if ENGINE == "embedded" else 501)  # Redis evicts no entries.
     api.do("cache.put", cache=cache, entries=[{"key": "large", "value": "x" * 200_000}])
 
 
