@@ -73,6 +73,13 @@ class Site:
                 self.is_over.wait(random.uniform(0, 0.02))
                 self.attempt("put", {"key": page, "value": value, "ttl_ms": HOUR,
                                      "tags": list(page), "fill_token": entry["fill_token"]})
+                # On a busy machine, the page is invalidated again before a random read finds it.
+                floors = dict(self.floors)
+                self.check(self.attempt("get", {"key": page}) or {}, floors, "hits of fills")
+
+    def has_checked_enough(self):
+        return min(self.floors.values()) >= 10 and min(
+            self.counts["hits of batches"], self.counts["hits of fills"]) >= 20
 
 
 @pytest.mark.nightly
@@ -85,11 +92,10 @@ def test_no_read_returns_an_invalidated_entry(fresh):
         try:
             faults.Run(site.cluster, int(os.environ.get("RUKUN_SEED", "1"))).repeat(
                 soak_seconds(20), faults.kill_leader, faults.pause_leader, faults.kill_all,
-                faults.pause_majority, faults.hand_over)
+                faults.pause_majority, faults.hand_over, until=site.has_checked_enough)
         finally:
             site.is_over.set()
     for client in clients:
         client.result()
     print(f"figures: {site.counts}; invalidations: {site.floors}")
-    assert min(site.floors.values()) >= 10 and min(
-        site.counts["hits of batches"], site.counts["hits of fills"]) >= 20, site.counts
+    assert site.has_checked_enough()

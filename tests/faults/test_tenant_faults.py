@@ -43,7 +43,7 @@ class Application:
             return None
         return wait_until(attempt, 60, f"queue.{verb}")[0]
 
-    def run(self, producers, consumers):
+    def run(self, producers, consumers, until=lambda: True):
         """Producers end with the faults, and consumers when only paused jobs are left."""
         is_drained = threading.Event()
 
@@ -57,7 +57,7 @@ class Application:
             try:
                 faults.Run(self.cluster, int(os.environ.get("RUKUN_SEED", "1"))).repeat(
                     soak_seconds(20), faults.kill_leader, faults.pause_leader, faults.kill_all,
-                    faults.pause_majority, faults.hand_over)
+                    faults.pause_majority, faults.hand_over, until=until)
                 self.is_over.set()
                 for one in producing:
                     one.result()
@@ -101,7 +101,7 @@ def test_rates_and_pauses_hold(fresh):
                 limited[job["id"]] = began, time.monotonic()
             app.call("ack", id=job["id"])
 
-    app.run([produce], [consume] * 3)
+    app.run([produce], [consume] * 3, until=lambda: len(published) >= 100)
     assert delivered == published and len(published) >= 100
     assert app.call("tenants", tenant="paused")["tenants"][0]["ready"] == len(published)
     # Each delivery happened at some time in its interval.

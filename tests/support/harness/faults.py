@@ -95,13 +95,15 @@ class Run:
     def sleep(self, least, most=None):
         time.sleep(self.rng.uniform(least, most or least) * SLOW)
 
-    def repeat(self, seconds, *faults, at_least=0):
+    def repeat(self, seconds, *faults, at_least=0, until=lambda: True):
         """The faults in turn, each followed by some calm, until the time is over; each once at
-        least, and at_least in total."""
+        least, and at_least in total. The run continues for up to two more minutes until the
+        clients of a busy machine have done enough work, which `until` reports."""
         end = time.monotonic() + seconds * SLOW
         self.sleep(0.5)
         for number, fault in enumerate(itertools.cycle(faults)):
-            if number >= max(len(faults), at_least) and time.monotonic() > end:
+            overtime = time.monotonic() - end
+            if number >= max(len(faults), at_least) and overtime > (0 if until() else 120 * SLOW):
                 break
             fault(self)
             self.sleep(0.3, 1)
