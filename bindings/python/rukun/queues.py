@@ -94,8 +94,8 @@ class Queues(Consumer):
 
     def _jobs(self, deliveries: Any, kind: type[BaseJob] = Job) -> list[Any]:
         jobs, now = super()._jobs(deliveries, kind), time.monotonic()
-        self._due.update(job.topic for job in jobs
-                         if now >= self._queues[job.topic]._visibility_expires)
+        self._due.update(topic for topic in self._queues.keys() & {job.topic for job in jobs}
+                         if now >= self._queues[topic]._visibility_expires)
         return jobs
 
     def _without(self, topics: set[str]) -> Queues:
