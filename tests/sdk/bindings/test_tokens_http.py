@@ -38,11 +38,11 @@ def guarded(request, tmp_path_factory):
 def test_the_token_is_sent(guarded, ask):
     assert "unauthorized" not in (said := ask(guarded, guarded.token)) and "connect" not in said
     # At the deadline the code would be another one.
-    for token, cause in (("root.wrong", "invalid token: it is unknown"),
-                         ("", "authentication required"),
-                         ("root.a\r\nb", "invalid token: it is unknown")):
+    for token, code, cause in (("root.wrong", "unauthorized", "invalid token: it is unknown"),
+                               ("", "unauthorized", "authentication required"),
+                               ("root.a\r\nb", "invalid", "exactly one token")):
         said = ask(guarded, token)
-        assert said.startswith("unauthorized: ") and cause in said, said
+        assert said.startswith(f"{code}: ") and cause in said, said
 
 
 def test_snapshot_save(guarded, tmp_path):

@@ -18,6 +18,8 @@ from typing import Any, NamedTuple
 UNSET = object()
 #: Request fields that differ between equal calls.
 _VOLATILE = frozenset("client seq first_unanswered deadline_ms request_id".split())
+#: The operation and the resource with which an SDK probes a node that is slow to respond.
+_PING = ("lock.info", "-")
 
 
 class Outcome(NamedTuple):
@@ -29,8 +31,8 @@ class Outcome(NamedTuple):
     @classmethod
     def of(cls, requests: Iterable[tuple[str, Mapping[str, Any]]], error: str | None) -> Outcome:
         return cls([(operation, {name: value for name, value in fields.items()
-                                 if name not in _VOLATILE}) for operation, fields in requests],
-                   error)
+                                 if name not in _VOLATILE}) for operation, fields in requests
+                    if (operation, fields.get("resource")) != _PING], error)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,9 +46,9 @@ class Option:
 
 def ignored_values(option: Option) -> list[str]:
     """Returns "NAME=LABEL" for each value that has no effect."""
-    unset = option.run(UNSET)
-    if unset.error is not None or option.run(UNSET) != unset:  # Any value would then pass.
-        return [f"{option.name} fails or varies without the option: {unset}"]
+    unset, again = option.run(UNSET), option.run(UNSET)
+    if unset.error is not None or again != unset:  # Any value would then pass.
+        return [f"{option.name} fails or varies without the option: {unset}, then {again}"]
     return [f"{option.name}={label}" for label, value in option.values.items()
             if option.run(value) == unset]
 
