@@ -4,7 +4,7 @@ import pytest
 from harness.conformance.sdk import LONG_MS, Sdk
 
 
-@pytest.mark.embedded
+@pytest.mark.embedded("with Redis, each node serves its own consumers")
 @pytest.mark.needs("sessions")
 def test_it_goes_to_the_leader_of_its_first_topic(sdk: Sdk) -> None:
     """A follower would have to forward each probe, and delays the jobs if it freezes."""

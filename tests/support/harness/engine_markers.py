@@ -12,8 +12,10 @@ needs_events = pytest.mark.engines(*(engine for engine in ENGINES if engine != "
 
 def reason_to_skip(item: pytest.Item, engine: str) -> str | None:
     for mark in item.iter_markers():
-        if mark.name == "embedded" and engine != "embedded":
-            return mark.args[0]
+        if mark.name == "embedded":
+            assert mark.args, f"{item.nodeid}: the marker `embedded` needs a reason"
+            if engine != "embedded":
+                return mark.args[0]
         if mark.name == "engines":
             assert set(mark.args) <= set(ENGINES), f"{item.nodeid}: unknown engine in {mark.args}"
             if engine not in mark.args:
