@@ -12,7 +12,7 @@ NODES = ["n1", "n2", "n3"]
 counter = itertools.count(1)
 LONG_MS = 60000  # for what must not expire during a test; the longest wait over HTTP
 # What an answered write is worth, as stats name it.
-WAIT = 1 if ENGINE == "redis-sentinel" else 0
+WAIT = int(ENGINE in ("redis-sentinel", "redis-cluster"))  # They have replicas.
 DURABILITY = "fsync on a majority" if ENGINE == "embedded" else f"redis wait={WAIT} aof="
 
 
@@ -333,6 +333,12 @@ def test_queue_dead_letters(call):
     ok(call("queue.ack", id=dead["id"]))
 
 
+def await_durability(call, operation, **fields):
+    """A node counts a new replica of Redis only after that has acknowledged an offset."""
+    wait_until(lambda: ok(call(operation, **fields))["durability"].startswith(DURABILITY),
+               what=DURABILITY)
+
+
 def test_queue_looks(call):
     topic = unique("topic")
     for n in range(3):
@@ -343,7 +349,7 @@ def test_queue_looks(call):
     assert info["topic"] == topic and info["ready"] == 3
     stats = ok(call("queue.stats", topic=topic))
     assert stats["ready"] == 3 and stats["published"] == 3
-    assert stats["durability"].startswith(DURABILITY)
+    await_durability(call, "queue.stats", topic=topic)
     listed = ok(call("queue.list", prefix=topic))["topics"]
     assert [line.get("topic", line.get("name")) for line in listed] == [topic]
     assert ok(call("queue.delete", id=peeked[0]["message_id"]))["deleted"] is True
@@ -481,7 +487,7 @@ def test_cache_named(call):
         assert ok(call("cache.stats", cache=cache))["entries"] == 1
     else:  # The Redis engine counts entries in the background.
         wait_until(lambda: ok(call("cache.stats", cache=cache))["entries"] == 1, what="the count")
-    assert ok(call("cache.stats", cache=cache))["durability"].startswith(DURABILITY)
+    await_durability(call, "cache.stats", cache=cache)
 
     assert ok(call("cache.invalidate", cache=cache))["ok"] is True
     assert ok(call("cache.get", cache=cache, key=key))["found"] is False
