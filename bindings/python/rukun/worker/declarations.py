@@ -69,13 +69,18 @@ class Declarations:
             while self._unready and self._failure is None and time.monotonic() < until:
                 if is_stopped():
                     return False
-                if len(self._unready) < self._topic_count:
+                if self._has_ready_topic():
                     until = min(until, time.monotonic() + SLOW_TOPIC_SECONDS)
                 self._changed.wait(_STOP_CHECK_SECONDS)
             self._is_starting = False
             if self._failure is not None:
                 raise self._failure
         return True
+
+    def _has_ready_topic(self) -> bool:
+        """A topic without a declaration does not show that the cluster is up."""
+        return len(self._unready) < len(self._declarations) or (
+            len(self._unready) < self._topic_count and self._client.connection.state == "connected")
 
     def _maintain(self) -> None:
         threads: list[threading.Thread] = []
