@@ -426,7 +426,6 @@ static enum rk_status check_duplicates(const struct rk_place *place,
     uint16_t slots[SLOTS];
     bool is_entries = request->entry_count != 0;
     uint32_t count = is_entries ? request->entry_count : request->resource_count;
-    if (count < 2) return RK_OK;
     memset(slots, 0, sizeof(slots));
     for (uint32_t i = 0; i < count; i++) {
         struct rk_slice name = item_name(request, i);
@@ -556,7 +555,8 @@ enum rk_status rk_check_together(const struct rk_place *place, struct rk_request
         return request->message_count == 1
                    ? check_message(place, rk_rules_message, request->messages)
                    : rk_fault(place, RK_EINVAL, "data", "required field is missing");
-    return check_duplicates(place, request);
+    bool is_list = request->entry_count > 1 || request->resource_count > 1;
+    return is_list ? check_duplicates(place, request) : RK_OK;
 }
 
 enum rk_status rk_request_check_at(const struct rk_place *place, struct rk_request *request)

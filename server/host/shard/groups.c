@@ -445,6 +445,7 @@ static bool run_once(struct rk_group *group)
     }
     group->failing_ms = 0;
     rk_group_leader_check(group);
+    group->lease.announced_index = rk_raft_committed(group->raft);
     if (ready.has_append && !append(group, &ready)) return false;
     for (size_t i = 0; i < ready.message_count; i++) {
         rk_group_succession_observe(group, &ready.messages[i]);

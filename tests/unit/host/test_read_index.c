@@ -136,6 +136,35 @@ static void test_a_member_is_removed_over_slow_links(void **state)
     cluster_free(cluster);
 }
 
+/* The acks of a put and the gets of other clients arrive in the same iteration. */
+static void test_a_commit_that_nobody_knows_of_costs_a_get_no_round(void **state)
+{
+    (void)state;
+    struct cluster *cluster = start(3);
+    cluster->spoil = NULL;
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 1);
+    struct rk_host *host = cluster->nodes[leader].host;
+    const struct rk_reply *miss = cluster_ask(cluster, leader, RK_OP_CACHE_GET, key);
+    struct rk_position_item seen = {1, miss->position_index};
+    const struct rk_position position = {
+        .history = miss->position_history, .items = &seen, .count = 1};
+    uint64_t put =
+        cluster_call(cluster, leader, RK_OP_CACHE_PUT, "{\"key\":\"k\",\"value\":1}");
+    for (int i = 0; i < 20 && !cluster_has_answer(cluster, put); i++) {
+        /* The next step delivers these packets again, which Raft tolerates. */
+        for (const struct packet *at = cluster->first; at != NULL; at = at->next)
+            if (at->to == leader)
+                rk_host_receive(host, cluster->nodes[at->from].name, at->link,
+                                rk_buf_slice(&at->bytes));
+        struct rk_request *get = cluster_request(cluster, RK_OP_CACHE_GET, key);
+        get->position = position;
+        assert_true(cluster_has_answer(cluster, cluster_send(cluster, leader, get)));
+        cluster_step(cluster);
+    }
+    assert_true(cluster_has_answer(cluster, put));
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +175,7 @@ int main(void)
         cmocka_unit_test(test_backups_over_slow_links),
         cmocka_unit_test(test_a_restarted_node_catches_up_over_slow_links),
         cmocka_unit_test(test_a_member_is_removed_over_slow_links),
+        cmocka_unit_test(test_a_commit_that_nobody_knows_of_costs_a_get_no_round),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,10 +63,10 @@ static bool has_round(const struct rk_group *group)
 bool rk_read_lease_covers(const struct rk_group *group)
 {
     /* Raft may have stepped down since its last ready. A follower can acknowledge a write
-     * as soon as it is committed. */
+     * as soon as this leader has told it of the commit. */
     if (!group->is_serving || !rk_raft_is_leader(group->raft) ||
         rk_raft_term(group->raft) != group->term ||
-        rk_machine_index(group->machine) < rk_raft_committed(group->raft))
+        rk_machine_index(group->machine) < group->lease.announced_index)
         return false;
     /* In the second half of a lease, one read takes the round that renews it. */
     uint64_t margin_ms = has_round(group) ? 0 : RENEW_MS;
