@@ -132,11 +132,20 @@ export class FakeNode {
     socket.setNoDelay(true)
       .on("error", () => socket.destroy())
       .on("close", () => this.sockets.delete(socket))
-      .on("data", (chunk) => reader.push(chunk, (frame) => this.receive(socket, frame)));
+      .once("data", (first) => {
+        // HTTP, or the TLS handshake of another test whose server had this port, is no request.
+        if (first[0] !== 0x94) {
+          socket.destroy();
+          return;
+        }
+        const read = (chunk: Buffer): void =>
+          reader.push(chunk, (frame) => this.receive(socket, frame as unknown[]));
+        read(first);
+        socket.on("data", read);
+      });
   }
 
-  private receive(socket: Socket, frame: unknown): void {
-    if (!Array.isArray(frame)) return void socket.destroy(); // Such as an HTTP request.
+  private receive(socket: Socket, frame: unknown[]): void {
     if (frame[0] === 2) {
       const [, method, [parameter]] = frame as [2, string, [unknown]];
       this.notifications.push({ method, parameter });
