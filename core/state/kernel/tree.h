@@ -81,7 +81,8 @@ static inline void rk_tree_append(struct rk_tree *tree, struct rk_tree_node **fi
     struct rk_tree_node **at = is_below ? &(*finger)->right : &tree->root;
     while (*at != NULL && rk_tree_priority(*at) > priority)
         at = &(*at)->right;
-    *node = (struct rk_tree_node){.left = *at};
+    node->left = *at;
+    node->right = NULL;
     *at = node;
     if (!is_below || priority >= high) *finger = node;
 }
