@@ -118,10 +118,9 @@ class Proxy:
                                        functools.partial(self._serve, node, framing), *contexts)
             for node in deployment.nodes
             for protocol, framing in (("rpc", RpcFraming), ("http", HttpFraming))}
-        self._addresses = {getattr(*key).encode(): listener.address.encode()
-                           for key, listener in self._listeners.items()}
-        assert all(len(real) == len(own) for real, own in self._addresses.items())
-        self._replacements = dict(self._addresses)
+        self._replacements = {getattr(*key).encode(): listener.address.encode()
+                              for key, listener in self._listeners.items()}
+        assert all(len(real) == len(own) for real, own in self._replacements.items())
         self._flowing = {node: asyncio.Event() for node in deployment.nodes}
         self._steps: dict[str, list[Step]] = {}
         self._exchanges: list[Exchange] = []
@@ -174,7 +173,7 @@ class Proxy:
                 if node in targets:
                     target = getattr(targets[node], protocol)
                     assert len(target) == len(listener.address)
-                    self._addresses[target.encode()] = listener.address.encode()
+                    self._replacements[target.encode()] = listener.address.encode()
                     listener.redirect(target)
         relay.run_function(switch)
         self.disconnect()
