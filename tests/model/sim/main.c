@@ -333,17 +333,19 @@ static bool apart(uint64_t seed, const struct options *options, struct sim_count
     return status == 0;
 }
 
-/* Runs the seeds until one of them reaches the expected situation. */
+/* Runs all seeds, of which at least one must reach the expected situation. */
 static bool situation_find(const struct options *options)
 {
     const char *name = sim_situation_names[options->expected];
-    struct sim_counts counts = {0};
+    bool is_reached = false;
     for (uint64_t seed = options->from; seed <= options->to; seed++) {
+        struct sim_counts counts = {0};
         (void)seed_run(seed, options, &counts);
         if (counts.situations[options->expected] == 0) continue;
         printf("sim: seed %" PRIu64 " reaches %s\n", seed, name);
-        return true;
+        is_reached = true;
     }
+    if (is_reached) return true;
     fprintf(stderr,
             "sim: FAILED: %s did not occur\n"
             "sim: script the situation instead of picking another seed; see \"Pinned "

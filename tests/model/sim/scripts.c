@@ -107,9 +107,11 @@ static void report_lost(struct sim *sim, const struct sim_node *leader, uint32_t
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node == leader || !sim_node_is_up(node)) continue;
+        struct rk_raft *raft =
+            rk_group_mutable_raft(rk_shard_group(node->host->shard, group));
+        if (rk_raft_leader(raft) != leader->number) continue;
         sim_ballots_evidence(node, leader->name);
-        rk_raft_leader_lost_evidence(
-            rk_group_mutable_raft(rk_shard_group(node->host->shard, group)));
+        rk_raft_leader_lost_evidence(raft);
     }
 }
 
@@ -136,7 +138,7 @@ static void election_within_lease(struct sim *sim)
     struct sim_client *reader = &sim->clients[sim->config.clients + 1],
                       *writer = reader + 1;
     uint32_t group =
-        rk_host_group_of(sim->nodes[0].host, rk_slot_of_name(RK_SLICE_LITERAL("k0")));
+        rk_host_group_of(leader_of(sim, 0)->host, rk_slot_of_name(RK_SLICE_LITERAL("k0")));
     for (int i = 0; i < ATTEMPTS && !has_occurred(sim); i++) {
         RUN_UNTIL(sim, successor(sim, NULL, group) != NULL);
         struct sim_node *former = leader_of(sim, group);
