@@ -192,7 +192,7 @@ def test_nothing_is_installed_that_cannot_be_enough(dev, tmp_path, lacks, cmake,
     log = tmp_path / "apt.log"
     dev.environment |= {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}", "APT_LOG": str(log),
                         "APT_LACKS": lacks, "APT_CMAKE": cmake, "RUKUN_SKIP_PACKAGES": ""}
-    text = dev("up", status=1)
+    text = dev("up", "--ports", "auto", status=1)
     assert says in text and "nothing was installed" in text
     assert "apt-get install --simulate" in log.read_text()
     assert "apt-get install -y" not in log.read_text()

@@ -105,7 +105,8 @@ def run_job_sets(runner):
 def run_blocked_group(runner):
     do = runner.api.do
     do("queue.publish", topic="hooks", messages=[{"data": 1, "group": "endpoint-7"}] * 399)
-    do("queue.nack", id=do("queue.consume", topic="hooks")["id"], delay_ms=600000, reason="HTTP 503")
+    first = do("queue.consume", topic="hooks")
+    do("queue.nack", id=first["id"], delay_ms=600000, reason="HTTP 503")
     runner.run("queue", "groups")
     do("queue.drop", topic="hooks")
 

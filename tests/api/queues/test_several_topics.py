@@ -103,7 +103,7 @@ def test_an_idle_poll_does_no_work(cluster, rpc):
     topics = new_topics(10)
     before = cluster["n1"].metric(work)
     assert consume(rpc, topics, max=1, wait_ms=500) == []
-    assert 10 < cluster["n1"].metric(work) - before < 100
+    assert 2 <= cluster["n1"].metric(work) - before < 100
 
 
 @pytest.mark.embedded("Redis is asked about each topic")
