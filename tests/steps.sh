@@ -62,7 +62,7 @@ upgrades/comparison   20
 upgrades/rolling      30
 upgrades/cost         20
 deploy/packages       100
-deploy/docker         20
+deploy/docker         40
 deploy/tutorial       40
 deploy/kubernetes     20
 deploy/platforms      50
