@@ -82,7 +82,7 @@ def test_an_open_node_needs_the_flag(image):
     ("--tmpfs /var/lib/rukun:size=512m --read-only", "--insecure"),
     ("-e http_proxy=http://127.0.0.1:9", "--insecure"),
     ("--init", "--insecure --http 0.0.0.0:8080"),
-    ("--user 0", "{tls} --tls-client-auth required"),
+    ("--user 0", "{tls} --tls-client-auth required --name n1 --peers n1=127.0.0.1:7600"),
 ])
 def test_the_container_becomes_healthy(image, tmp_path, options, flags):
     flags = flags.format(tls=shlex.join(Authority(tmp_path / "ca").node("n1").flags))
