@@ -147,7 +147,7 @@ class Release:
 
     def follow(self, instructions: str) -> str:
         """Runs the helm and kubectl lines in the checkout, and returns their output."""
-        commands = [shlex.split(line) for line in instructions.splitlines()
+        commands = [shlex.split(line) for line in instructions.replace("\\\n", "").splitlines()
                     if line.split()[:1] in (["helm"], ["kubectl"])]
         return "".join(self.kubernetes.run("env", "-C", ROOT, program, "-n", self.namespace,
                                            *words).stdout for program, *words in commands)
