@@ -5,6 +5,8 @@ What AWS does is known from its documentation and from the responses that LocalS
 MOTO = {
     "Rukun has one namespace for all regions.": [
         "test_create_queues_in_multiple_region"],
+    "Rukun does not encrypt stored messages, so it rejects KmsMasterKeyId.": [
+        "test_create_queue_kms"],
     "AWS rejects the attribute FifoQueue on a standard queue.": [
         "test_create_queue_with_different_attributes_fail", "test_create_fifo_queue_with_dlq"],
     "AWS rejects a MessageRetentionPeriod below 60 seconds.": [
