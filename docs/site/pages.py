@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 LINK = re.compile(r"\[((?:[^\[\]]|\[[^\]]*\])*)\]\((?![a-z]+:)([^)#\s]+)(#[^)\s]*)?\)")
 ITEM = re.compile(r"( *)([-*]|\d+\.) +")
 FENCE = re.compile(r" *(```+)")
+ROW = re.compile(r"(?m)^ *\|.*")
+CODE = re.compile(r"`[^`]*`")
 DETAILS = re.compile(r"(?ms)^<details(?: open)?>\n<summary>([^\n]*)</summary>\n(.*?)^</details>$")
 
 
@@ -34,6 +36,14 @@ def indent_lists(lines: list[str]) -> Iterator[str]:
         previous = line
 
 
+def unescape_pipes(text: str) -> str:
+    """In a table, GitHub needs a backslash before a pipe in code. MkDocs would show it."""
+    def unescape_row(row: re.Match[str]) -> str:
+        return CODE.sub(lambda code: code[0].replace(r"\|", "|"), row[0])
+
+    return ROW.sub(unescape_row, text)
+
+
 def make_tabs(text: str) -> str:
     """GitHub has no tabs, so a page has a <details> element for each. Adjacent ones form a set."""
     return DETAILS.sub(lambda tab: f'=== "{tab[1]}"\n{textwrap.indent(tab[2], "    ")}', text)
@@ -53,5 +63,6 @@ def convert(text: str, source: str, place_of: Callable[[str], str | None]) -> st
         return f"[{link[1]}]({posixpath.relpath(target, directory)}{link[3] or ''})"
 
     parts = re.split(r"(?ms)(^ *```.*?^ *```$)", "\n".join(indent_lists(text.splitlines())))
-    parts[::2] = [LINK.sub(relink, prose).replace("- [ ] ", "- ☐ ") for prose in parts[::2]]
+    parts[::2] = [LINK.sub(relink, unescape_pipes(prose)).replace("- [ ] ", "- ☐ ")
+                  for prose in parts[::2]]
     return make_tabs("".join(parts)) + "\n"

@@ -48,6 +48,8 @@ def test_no_markdown_is_left_unrendered(site):
         prose = re.sub(r"(?s)<(pre|code|script)\b.*?</\1>", "", text)
         assert not re.search(r"sequenceDiagram|stateDiagram|flowchart T", text), path
         assert not re.search(r"```|\|-{2,}|\]\([\w./#-]+\)", prose), path
+        assert not re.search(r"(?m)^(1?\d\.|-) [A-Z]", prose), path
+        assert not re.search(r"<code>[^<]*\\\|", text), path
 
 
 def test_the_search_index_has_every_page(site):
@@ -86,6 +88,12 @@ def test_a_block_stays_in_its_list_item():
     written = "Steps:\n1. Run:\n\n   ```sh\n   - a\n     b\n   ```\n2. Check:\n   - one\n     two\n"
     converted = "Steps:\n\n1. Run:\n\n    ```sh\n    - a\n      b\n    ```\n\n2. Check:\n" \
         "    - one\n        two\n"
+    assert pages.convert(written, "page.md", lambda path: path) == converted
+
+
+def test_a_pipe_is_unescaped_only_in_the_code_of_a_table():
+    written = "| `a\\|b` | c \\| d | `e` |\n\nRun `grep 'a\\|b'`.\n"
+    converted = "| `a|b` | c \\| d | `e` |\n\nRun `grep 'a\\|b'`.\n"
     assert pages.convert(written, "page.md", lambda path: path) == converted
 
 
