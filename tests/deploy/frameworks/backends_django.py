@@ -107,10 +107,11 @@ def test_a_setting_for_another_cache_hides_no_failed_logout(engine, other, optio
         assert raises(lambda: cache.set(key, {})) != (is_hidden or engine.endswith("db"))
 
 
-def test_a_session_outlasts_the_loss_of_the_quorum():
+def test_with_stale_reads_a_session_outlasts_the_loss_of_the_quorum():
     with Cluster() as nodes:
         first, *others = nodes.wait_ready().nodes
-        cache, key = RukunCache(first.rpc, {}), "django.contrib.sessions.cacheabc"
+        cache = RukunCache(first.rpc, {"OPTIONS": {"stale_reads": True}})
+        key = "django.contrib.sessions.cacheabc"
         cache.set(key, {"user": 7})
         wait_until(lambda: first.post("/cache/get", {
             "cache": "django", "key": f":1:{key}", "consistency": "local"})["found"])
