@@ -130,7 +130,8 @@ def test_a_third_node_passes_calls_on(net, way):
         lock = {"resource": "a", "owner": "o", "lease_ms": 60000}
         fence = far.post("/lock/acquire", lock)["fence"]
         for key in range(20):
-            assert far.post("/cache/put", {"k": f"p{key}", "v": key}).status == 200
+            put = far.post("/cache/put", {"k": f"p{key}", "v": key})
+            assert put.status == 200, cluster.logs()
             assert post_without_resend(far, "/cache/get", {"k": f"p{key}"})["value"] == key
         assert far.post("/queue/publish", {"topic": "t", "data": 1}).status == 200
         assert far.post("/queue/consume", {"topic": "t", "wait_ms": 5000})["message"] == 1
@@ -138,6 +139,19 @@ def test_a_third_node_passes_calls_on(net, way):
         waits = {"resource": "a", "owner": "p", "wait_ms": 500}
         assert far.post("/lock/acquire", waits).status in (408, 409)
         assert far.post("/lock/release", {"resource": "a", "owner": "o", "fence": fence}).status == 200
+
+
+@pytest.mark.full
+def test_an_idle_bulk_link_ends_with_the_control_link(net):
+    """Otherwise a node forwards requests to a peer that it hears but cannot reach."""
+    cluster = net()
+    one, other, _ = cluster.nodes
+    with healed(cluster):
+        time.sleep(1)  # until the bulk link is idle
+        cluster.drop(one, other)
+        lost = f'"peer connection lost" peer={other.name} link='
+        wait_until(lambda: lost + "control" in one.log_text(), what="the control link times out")
+        assert lost + "bulk" in one.log_text()
 
 
 @pytest.mark.parametrize("how", some(1, "REJECT", "DROP"))

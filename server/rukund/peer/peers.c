@@ -250,10 +250,31 @@ static bool try_plain(struct peer_out *out, const char *reason)
     return true;
 }
 
+static struct peer_out *find_out(struct rk_peers *peers, const char *name,
+                                 enum rk_host_link link)
+{
+    rk_list_each (at, &peers->outs) {
+        struct peer_out *out = RK_CONTAINER(at, struct peer_out, link_out);
+        if (out->link == link && strcmp(out->node.name, name) == 0) return out;
+    }
+    return NULL;
+}
+
+/* Only the control link always has traffic, so only it notices a path that drops packets.
+ * An idle bulk link would stay up, and the host would forward requests into it. */
+static void end_bulk_link(const struct peer_out *control)
+{
+    struct peer_out *bulk = find_out(control->peers, control->node.name, RK_LINK_BULK);
+    if (bulk != NULL && bulk->state == OUT_UP)
+        rk_peer_out_end(bulk, "the control link has timed out");
+}
+
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     struct peer_out *out = RK_CONTAINER(stream, struct peer_out, stream);
     char reason[160] = "closed by the peer";
+    if (error_number == ETIMEDOUT && out->link == RK_LINK_CONTROL && out->state == OUT_UP)
+        end_bulk_link(out);
     if (error_number == EPROTO && stream->tls != NULL)
         (void)snprintf(reason, sizeof(reason), "%s", rk_tls_reason(stream->tls));
     else if (error_number != 0)
@@ -389,16 +410,6 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
 }
 
 /* --- who is connected ---------------------------------------------------------------- */
-
-static struct peer_out *find_out(struct rk_peers *peers, const char *name,
-                                 enum rk_host_link link)
-{
-    rk_list_each (at, &peers->outs) {
-        struct peer_out *out = RK_CONTAINER(at, struct peer_out, link_out);
-        if (out->link == link && strcmp(out->node.name, name) == 0) return out;
-    }
-    return NULL;
-}
 
 const char *rk_peers_error(struct rk_peers *peers, const char *name)
 {
