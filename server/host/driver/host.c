@@ -299,12 +299,14 @@ static uint64_t work_count(const struct rk_loop *loop)
 }
 
 /* A node that has had no request and no log write for a heartbeat interval skips the ticks
- * before the next heartbeat. It gets them all at once when it wakes. */
+ * before the next heartbeat. It gets them all at once when it wakes. That hides short
+ * stalls, so a node with symptoms takes every tick. */
 static uint64_t rest_ms(const struct rk_host *host)
 {
     const struct rk_loop *loop = &host->loop;
     bool can_rest = work_count(loop) == host->earlier_work_count && loop->is_running &&
                     rk_wal_batch_is_empty(loop->filling) &&
+                    !rk_node_has_symptoms(host->node) &&
                     rk_shard_can_rest(host->shard, loop->heartbeat_ms / loop->tick_ms);
     return can_rest ? rk_excess(host->beat_ms, host->ticked_ms + loop->tick_ms) : 0;
 }

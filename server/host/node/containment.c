@@ -187,6 +187,11 @@ static void observe(struct rk_node *node)
     rk_detect(&node->detector, &self->condition, &seen);
 }
 
+bool rk_node_has_symptoms(const struct rk_node *node)
+{
+    return node->detector.score_ms != 0;
+}
+
 void rk_node_hangs_check(struct rk_node *node)
 {
     _Static_assert(RK_HOST_GROUPS_MAX <= 64, "one bit per data group");

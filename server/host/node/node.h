@@ -80,6 +80,8 @@ void rk_node_readiness_check(struct rk_node *node);
 bool rk_node_is_caught_up(const struct rk_node *node);
 /* Decides whether this node is impaired, catching up or paused. Each iteration. */
 void rk_node_containment_check(struct rk_node *node);
+/* Whether this node has had a symptom of an impairment lately. */
+bool rk_node_has_symptoms(const struct rk_node *node);
 /* The node counts as catching up until it has applied what is committed now. */
 void rk_node_fell_behind(struct rk_node *node);
 /* Whether the cluster can do without this node if it lacks that resource. */

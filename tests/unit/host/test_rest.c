@@ -89,6 +89,20 @@ static void test_a_node_without_a_leader_takes_every_tick(void **state)
     assert_in_range(longest_sleep_ms(follower, 1000), 0, TICK_MS);
 }
 
+/* Otherwise its sleep would hide further stalls of about the same length. */
+static void test_a_node_that_has_stalled_takes_every_tick_for_a_while(void **state)
+{
+    (void)state;
+    struct rk_host *host = cluster->nodes[follower].host;
+    cluster->nodes[follower].host = NULL;
+    cluster_run(cluster, 5 * HEARTBEAT_MS);
+    cluster->nodes[follower].host = host;
+    assert_in_range(longest_sleep_ms(follower, 4 * HEARTBEAT_MS), 0, TICK_MS);
+    cluster_run(cluster, 2000);
+    assert_in_range(longest_sleep_ms(follower, 2 * HEARTBEAT_MS), HEARTBEAT_MS - 1,
+                    HEARTBEAT_MS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -98,6 +112,7 @@ int main(void)
         TEST(test_all_groups_share_their_heartbeats),
         TEST(test_a_write_ends_the_rest_of_every_node),
         TEST(test_a_node_without_a_leader_takes_every_tick),
+        TEST(test_a_node_that_has_stalled_takes_every_tick_for_a_while),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
