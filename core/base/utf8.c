@@ -146,11 +146,14 @@ void rk_buf_append_json_escaped(struct rk_buf *buf, struct rk_slice text)
         uint8_t byte = text.data[plain_size];
         uint8_t *out = rk_buf_extend(buf, plain_size + (letters[byte] != 0 ? 2 : 6));
         if (out == NULL) return;
-        out = mempcpy(out, text.data, plain_size);
+        memcpy(out, text.data, plain_size);
+        out += plain_size;
         out[0] = '\\';
         out[1] = (uint8_t)letters[byte];
-        if (letters[byte] == 0)
-            rk_hex_encode(mempcpy(out + 1, "u00", 3), &byte, 1, RK_HEX_LOWER);
+        if (letters[byte] == 0) {
+            memcpy(out + 1, "u00", 3);
+            rk_hex_encode((char *)out + 4, &byte, 1, RK_HEX_LOWER);
+        }
         text = rk_slice_from(text, plain_size + 1);
     }
     rk_buf_append_slice(buf, text);
