@@ -261,20 +261,20 @@ static struct peer_out *find_out(struct rk_peers *peers, const char *name,
 }
 
 /* Only the control link always has traffic, so only it notices a path that drops packets.
- * An idle bulk link would stay up, and the host would forward requests into it. */
+ * An idle bulk link would stay up, and the host would forward requests into it. Every error
+ * counts, because Linux reports a timeout as the last ICMP error if there was one. */
 static void end_bulk_link(const struct peer_out *control)
 {
     struct peer_out *bulk = find_out(control->peers, control->node.name, RK_LINK_BULK);
     if (bulk != NULL && bulk->state == OUT_UP)
-        rk_peer_out_end(bulk, "the control link has timed out");
+        rk_peer_out_end(bulk, "the control link was lost");
 }
 
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     struct peer_out *out = RK_CONTAINER(stream, struct peer_out, stream);
     char reason[160] = "closed by the peer";
-    if (error_number == ETIMEDOUT && out->link == RK_LINK_CONTROL && out->state == OUT_UP)
-        end_bulk_link(out);
+    if (out->link == RK_LINK_CONTROL && out->state == OUT_UP) end_bulk_link(out);
     if (error_number == EPROTO && stream->tls != NULL)
         (void)snprintf(reason, sizeof(reason), "%s", rk_tls_reason(stream->tls));
     else if (error_number != 0)
