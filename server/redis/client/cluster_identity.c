@@ -71,7 +71,8 @@ static uint32_t masters_read(struct master out[RK_REDIS_NODES_MAX],
     return count;
 }
 
-/* Every second detour goes to rukun:meta itself. The others find a copy without it. */
+/* Every second detour goes to the master of rukun:meta. The others look for a copy on
+ * another master, because that one may be down. */
 static void detour_choose(struct rk_redis_link *guide, const struct master *masters,
                           uint32_t count)
 {
@@ -79,8 +80,10 @@ static void detour_choose(struct rk_redis_link *guide, const struct master *mast
     inquiry->detour_port = 0;
     if (count == 0) return;
     uint32_t at = (uint32_t)rk_random_below(&guide->redis->random, count);
-    for (uint32_t i = 0; i < count && inquiry->detour_count % 2 == 0; i++)
+    for (uint32_t i = 0; i < count; i++)
         if (masters[i].has_original) at = i;
+    if (inquiry->detour_count % 2 == 1 && count > 1)
+        at = (at + 1 + (uint32_t)rk_random_below(&guide->redis->random, count - 1)) % count;
     if (!rk_redis_map_host(inquiry->detour_host, masters[at].node)) return;
     if (inquiry->detour_host[0] == '\0')
         memcpy(inquiry->detour_host, guide->host, sizeof(guide->host));

@@ -227,6 +227,23 @@ def test_the_master_of_the_topic_index_is_rolled_back() -> None:
 
 
 @pytest.mark.slow
+def test_nodes_start_while_the_master_of_the_owner_record_is_frozen() -> None:
+    """The URL has only that master and a replica, so the nodes must ask a third server."""
+    with contextlib.ExitStack() as stack:
+        world = World(stack, 0)
+        [slots] = [shard for shard in world.shards if slot_of("rukun:meta") in shard]
+        master, replica = world.servers_of(slots)
+        flags = world.nodes.flags
+        flags[flags.index("--redis-url") + 1] = \
+            f"redis+cluster://{master.address},{replica.address}"
+        master.pause()
+        stack.callback(master.resume)
+        for node in world.nodes:
+            node.restart()
+        world.nodes.wait_ready()
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["redis", "valkey"])
 def test_each_master_fails_in_each_way(monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path,
                                        server: str) -> None:
