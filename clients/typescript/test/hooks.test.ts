@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { inspect } from "node:util";
 import { ConnectOptions } from "../src";
 import { readSettings } from "../src/core/options";
 import { currentToken } from "../src/core/token";
@@ -49,6 +50,13 @@ describe("tokens", { concurrency: true }, () => {
     for (const [options, message] of cases) {
       await assert.rejects(node.connect(t, options), { code: "invalid", message });
     }
+  });
+
+  it("no part of the error shows a token that was given as the file", async (t) => {
+    const [node] = await FakeNode.start(t, 1);
+    const secret = "abcdefghij234".repeat(4);
+    await assert.rejects(node.connect(t, { tokenFile: `app.${secret}` }),
+      (error) => /ENOENT/.test(inspect(error)) && !inspect(error).includes(secret));
   });
 
   it("a callback that hangs once is called again", async (t) => {

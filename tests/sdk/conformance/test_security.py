@@ -49,6 +49,12 @@ def test_a_bad_token_is_rejected(sdk: Sdk, token: str | None) -> None:
     assert error.code == "unauthorized" and "wrongwrong" not in error.message
 
 
+def test_a_token_in_place_of_its_file_is_not_shown(sdk: Sdk) -> None:
+    secret = "abcdefghij234" * 4
+    error = sdk.start_connect(token=None, token_file=f"app.{secret}").error()
+    assert "token file" in error.message and secret[:20] not in error.message
+
+
 def test_a_token_file_has_one_token_or_is_rejected(sdk: Sdk) -> None:
     name = sdk.name("app").replace("/", "-")
     token = sdk.admin("token.create", name=name, role="app")["token"]

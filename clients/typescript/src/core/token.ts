@@ -76,8 +76,9 @@ export function fixedToken(typed: string | undefined): string | undefined {
 
 export function fileToken(path: string, limitMs: number): TokenSource {
   const read = async (): Promise<string> => {
-    const bytes = await readFile(path).catch((cause) => {
-      throw failure("tokenFile", `cannot read the token file "${path}"`, cause);
+    // The error is not kept as the cause, because its path can be a misplaced token.
+    const bytes = await readFile(path).catch((error: Error) => {
+      throw invalid("tokenFile", `cannot read the token file "${path}": ${error.message}`);
     });
     const origin = `the token file "${path}"`;
     if (bytes.length > FILE_BYTES_MAX) {
