@@ -8,6 +8,7 @@ from faults.redis.defaults import (await_more, await_reason, default_durability,
                                    nodes_on, ordering, publish, stored)
 from harness.redis_server import Cluster, Redis, Sentinels, wait_until
 from harness.rukun_cluster import Node
+from harness.stores import documented_rights
 
 pytestmark = pytest.mark.nightly
 
@@ -92,6 +93,18 @@ def test_the_sentinel_user_needs_to_list_replicas() -> None:
             for sentinel in group.sentinels:
                 sentinel("ACL", "SETUSER", "rukun", "+sentinel|replicas")
             assert publish(node, 1, deadline_ms=20_000).status == 200
+
+
+def test_the_documented_sentinel_user_follows_a_failover() -> None:
+    with Sentinels(aof=True) as group:
+        for sentinel in group.sentinels:
+            sentinel("ACL", "SETUSER", "rukun", *documented_rights("rukun-sentinel"))
+        with nodes_on(group.url(query="sentinel-user=rukun&sentinel-password=secret")) as nodes:
+            node = nodes.wait_ready()["n1"]
+            await_count(node, 2)
+            group.data[0].kill()
+            wait_until(lambda: publish(node, 1, deadline_ms=20_000).status == 200, 90)
+        assert [sentinel("ACL", "LOG") for sentinel in group.sentinels] == [[]] * 3
 
 
 def test_a_cluster_master_dies_while_its_replica_lags() -> None:

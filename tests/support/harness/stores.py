@@ -21,10 +21,10 @@ ENGINE = os.environ.get("RUKUN_TEST_ENGINE", "embedded")
 HAS_FAULTS = os.environ.get("RUKUN_TEST_FAULTS") == "1"
 
 
-def documented_rights():
+def documented_rights(user="rukun"):
     """The words behind the user's name in the example of docs/operations/redis-engine.md: nodes get no more."""
     page = pathlib.Path(__file__).resolve().parents[3] / "docs/operations/redis-engine.md"
-    return re.search(r"ACL SETUSER rukun (.*)", page.read_text()).group(1).split()
+    return re.search(rf"ACL SETUSER {user} (.*)", page.read_text()).group(1).split()
 
 
 class Faults(threading.Thread):
