@@ -14487,6 +14487,10 @@ components:
           minimum: 1
           maximum: 4294967295
           description: "A hash of the input from which the creator derives the jobs. A new set stores it, so that a later run can tell whether its input has changed. A migration drops it."
+        use_reserve:
+          type: "boolean"
+          description: "For a worker that splits an accepted job. The set may use the same reserves as `queue.publish` with this field."
+          default: false
         client:
           type: "string"
           minLength: 1

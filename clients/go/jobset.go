@@ -79,11 +79,12 @@ func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo
 	if err != nil {
 		return JobSetInfo{}, err
 	}
-	return s.open(ctx, o)
+	return s.open(ctx, o, false)
 }
 
-func (s *JobSet) open(ctx context.Context, o JobSetOptions) (JobSetInfo, error) {
-	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep)}
+func (s *JobSet) open(ctx context.Context, o JobSetOptions, useReserve bool) (JobSetInfo, error) {
+	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep),
+		UseReserve: useReserve}
 	var err error
 	request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
 	if err == nil {

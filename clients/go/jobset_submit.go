@@ -113,8 +113,14 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 	return u.seal(ctx)
 }
 
+// mayUseReserve lets a job split although its backlog has used all space.
+func (u *submission) mayUseReserve(err error) bool { return u.isOwn && codeOf(err) == ErrFull }
+
 func (u *submission) open(ctx context.Context) error {
-	info, err := u.set.open(ctx, u.options)
+	info, err := u.set.open(ctx, u.options, false)
+	if u.mayUseReserve(err) {
+		info, err = u.set.open(ctx, u.options, true)
+	}
 	if codeOf(err) == ErrExists && u.options.SkipVerify {
 		info, err = u.set.Info(ctx) // It keeps its steps.
 	}
@@ -187,6 +193,10 @@ func (u *submission) publish(ctx context.Context, jobs []submittedJob) error {
 		}
 	}
 	response, err := fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
+	if u.mayUseReserve(err) {
+		request.UseReserve = true
+		response, err = fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
+	}
 	switch code := codeOf(err); {
 	case err == nil && u.isKeyed:
 		u.storedCount, u.batch, u.hasAdded = response.Added, u.batch[len(jobs):], true

@@ -129,8 +129,19 @@ function Submission:check_repeat()
     return info
 end
 
+-- A job must be able to split although its backlog has used all space.
+function Submission:store(operation, fields)
+    local response, message, code, details = self.set.client:call(operation, fields)
+    if code ~= "full" or not self.is_own then return response, message, code, details end
+    fields.use_reserve = true
+    response, message, code, details = self.set.client:call(operation, fields)
+    fields.use_reserve = nil
+    return response, message, code, details
+end
+
 function Submission:open()
-    local info, message, code, details = self.set:call("open", self.opening)
+    self.opening.topic, self.opening.name = self.set.topic, self.set.name
+    local info, message, code, details = self:store("jobset.open", self.opening)
     if code == "exists" and not self.verify then -- the set keeps its steps
         info, message, code, details = self.set:info()
     end
@@ -162,7 +173,7 @@ function Submission:publish(after)
         if size >= REQUEST_BYTES then break end
     end
     local checksum = self.checksums[after + #messages]
-    local response, message, code, details = self.set.client:call("queue.publish", {
+    local response, message, code, details = self:store("queue.publish", {
         topic = self.set.topic, jobset = self.set.name, messages = messages,
         jobset_offset = stored.added, jobset_checksum = checksum,
         jobset_hashes = self.is_own and hashes or nil,

@@ -45,6 +45,15 @@ def test_use_reserve_doubles_the_limit(rpc, operation, fields_of):  # noqa: F811
     rejection(rpc, operation, **fields_of(prefix + "c"))
 
 
+def test_use_reserve_doubles_the_bytes_of_job_sets(rpc):  # noqa: F811
+    prefix = new_quota(rpc, bytes_max=55_000)
+    fields = {"topic": prefix + "rows", "on_complete": {"topic": prefix + "t", "data": "x" * 9000}}
+    count_accepted(rpc, "jobset.open", lambda n: fields | {"name": f"a{n}"})
+    assert 35_000 < usage(rpc, prefix)[1] <= 55_000
+    count_accepted(rpc, "jobset.open", lambda n: fields | {"name": f"b{n}", "use_reserve": True})
+    assert 70_000 < usage(rpc, prefix)[1] <= 110_000
+
+
 @pytest.mark.parametrize("shortage", [one for one in PARAMETERS
                                       if one.id in ("memory", "redis", "redis_overdrawn")])
 def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
@@ -54,6 +63,11 @@ def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
         assert not site.accepts("queue.publish", topic="old", data="x" * 100_000)
         for topic in "old", "new":
             assert site.accepts("queue.publish", topic=topic, data="x" * 100_000,
+                                use_reserve=True) == shortage.admits_follow_ups
+        step = {"topic": "old", "data": "x" * 100_000}
+        assert not site.accepts("jobset.open", topic="old", name="set", on_complete=step)
+        for topic in "old", "other":
+            assert site.accepts("jobset.open", topic=topic, name="set", on_complete=step,
                                 use_reserve=True) == shortage.admits_follow_ups
         assert ("'new'" in str(site.call("queue.list"))) == shortage.admits_follow_ups
         assert not site.accepts("cache.put", key="k", value="x" * 100_000, use_reserve=True)

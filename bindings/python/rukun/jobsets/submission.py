@@ -105,7 +105,7 @@ class Submission:
 
     def _open(self) -> Steps[Fields]:
         try:
-            return (yield from self._request("jobset.open", self._opening))
+            return (yield from self._store("jobset.open", self._opening))
         except errors.Exists:
             if self._verify:
                 raise
@@ -158,7 +158,7 @@ class Submission:
         self._batch, self._batch_bytes = [], 0
 
     def _publish(self, jobs: list[_Job]) -> Steps[None]:
-        response = yield from self._request("queue.publish", values.options(
+        response = yield from self._store("queue.publish", values.options(
             topic=self._key["topic"], jobset=self._key["name"], jobset_offset=self._stored_count,
             jobset_checksum=jobs[-1].checksum, jobset_incarnation=self._incarnation,
             jobset_keys=[job.key for job in jobs] if self._is_keyed else None,
@@ -215,6 +215,15 @@ class Submission:
                               "pass the same jobs in the same order, or cancel it and use another "
                               "name; a list that can change needs `key` from its first run")
         return self._batch[stored:]
+
+    def _store(self, operation: str, fields: Fields) -> Steps[Fields]:
+        """A job must be able to split although its backlog has used all space."""
+        try:
+            return (yield from self._request(operation, fields))
+        except errors.Full:
+            if self._own_keys is None:
+                raise
+        return (yield from self._request(operation, fields | {"use_reserve": True}))
 
     def _request(self, operation: str, fields: Fields) -> Steps[Fields]:
         try:

@@ -169,6 +169,16 @@ static enum rk_status check_repeat(bool *out, struct submission *u)
     return RK_OK;
 }
 
+/* A job must be able to split although its backlog has used all space. Returns whether to
+ * repeat the request, which then has use_reserve. */
+static bool may_use_reserve(const struct submission *u, struct rk_request *request,
+                            enum rk_status status)
+{
+    if (status != RK_EFULL || u->hashes == NULL || request->use_reserve) return false;
+    request->use_reserve = true;
+    return true;
+}
+
 static enum rk_status open_set(struct submission *u)
 {
     struct rk_request request;
@@ -185,7 +195,10 @@ static enum rk_status open_set(struct submission *u)
     TAKE(keep_ms, KEEP_MS, u->opts.keep_ms)
 #undef TAKE
     uint64_t keyed_count = u->set.is_keyed ? u->set.added : 0;
-    enum rk_status status = rk_set_call(&u->set, u->client, &request, u->err);
+    enum rk_status status;
+    do
+        status = rk_set_call(&u->set, u->client, &request, u->err);
+    while (may_use_reserve(u, &request, status));
     if (status == RK_EEXIST && !u->opts.verify) { /* the set keeps its steps */
         rk_set_request(&request, RK_OP_JOBSET_INFO, u->topic, u->name);
         status = rk_set_call(&u->set, u->client, &request, u->err);
@@ -245,10 +258,13 @@ static enum rk_status publish(struct submission *u, size_t first, size_t count)
         request.jobset_hashes = (struct rk_strings){u->hashes + first, (uint32_t)count};
         RK_SET(&request, JOBSET_HASHES);
     }
-    struct rk_call *call = NULL;
     struct rk_reply reply;
-    enum rk_status status = rk_request_call(&call, u->client, &request, u->err);
-    if (status == RK_OK) status = rk_call_wait_numbers(call, &reply, u->err);
+    enum rk_status status;
+    do {
+        struct rk_call *call = NULL;
+        status = rk_request_call(&call, u->client, &request, u->err);
+        if (status == RK_OK) status = rk_call_wait_numbers(call, &reply, u->err);
+    } while (may_use_reserve(u, &request, status));
     if (status != RK_OK) return status;
     u->has_added = true;
     u->next = first + count;

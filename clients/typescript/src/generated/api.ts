@@ -1285,6 +1285,11 @@ export interface JobsetOpenRequest {
    * later run can tell whether its input has changed. A migration drops it.
    */
   origin?: number | undefined;
+  /**
+   * For a worker that splits an accepted job. The set may use the same reserves as `queue.publish`
+   * with this field.
+   */
+  use_reserve?: boolean | undefined;
 }
 
 /** `on_complete` in JobsetOpenRequest. */

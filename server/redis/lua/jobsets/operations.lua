@@ -1,5 +1,6 @@
 -- The operations on job sets, and internal.sets_reclaim. A response has one value, and then its sets
 -- or rows.
+--- @include "topic/overdraft.lua"
 --- @include "topic/queue_answers.lua"
 --- @include "jobsets/create.lua"
 --- @include "jobsets/owners.lua"
@@ -188,7 +189,9 @@ local function main()
     if answer then return answer end
     local verb, name = ARGV[RK_ARG_OP]:match('%.(.*)'), ARGV[RK_SET_NAME]
     if verb == 'open' or verb == 'seal' or verb == 'retain' or verb == 'cancel' then
-        begin(verb == 'open' and call('HEXISTS', KEYS[RK_KEYS_TOPIC] .. ':sets', name) == 0)
+        local is_new = verb == 'open' and call('HEXISTS', KEYS[RK_KEYS_TOPIC] .. ':sets', name) == 0
+        if is_new then begin_overdraft() end
+        begin(is_new)
     end
     local topic = topic_begin()
     answer = operations[verb](topic, sets.load(topic, name))

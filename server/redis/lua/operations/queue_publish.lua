@@ -1,6 +1,7 @@
 -- queue.publish: all messages or none. The response has their IDs, then the index of each
 -- duplicate, and with keys the set's `added`. For a replacement, it has the index plus the number
 -- of messages.
+--- @include "topic/overdraft.lua"
 --- @include "topic/queue_enter.lua"
 --- @include "jobsets/join.lua"
 local function publish(topic)
@@ -51,16 +52,13 @@ local function publish(topic)
     return answer_of(unpack(out, 1, size))
 end
 
--- Without the INFO permission the used share is 0, and nothing could limit the overdraft.
-local function may_overdraw() return is_limited(ARGV) and is_above(0) and not is_overdrawn() end
-
 local function main()
     local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     local lacks_set = ARGV[RK_ENTER_JOBSET] ~= '' and not topic.jobsets -- nothing will be stored
     local answer = repeated_answer()
     if answer then return answer end
     -- This comes first, because the node lists a new topic for such a request even in a full Redis.
-    if ARGV[RK_ARG_FEATURES]:find(RK_FEATURE_OVERDRAFT, 1, true) then begin(not may_overdraw()) end
+    begin_overdraft()
     answer = not lacks_set and not_ready(topic)
     if answer then return answer end
     begin(true)
