@@ -54,8 +54,25 @@ def test_use_reserve_doubles_the_bytes_of_job_sets(rpc):  # noqa: F811
     assert 70_000 < usage(rpc, prefix)[1] <= 110_000
 
 
-@pytest.mark.parametrize("shortage", [one for one in PARAMETERS
-                                      if one.id in ("memory", "redis", "redis_overdrawn")])
+full_stores = pytest.mark.parametrize(
+    "shortage", [one for one in PARAMETERS if one.id in ("memory", "redis", "redis_overdrawn")])
+
+
+@full_stores
+def test_a_job_set_may_use_the_reserve_of_memory(shortage, tmp_path):
+    with site_for(shortage, Certificates(tmp_path / "ca")) as site:
+        # These load their scripts, which would otherwise use up the overdraft of a small Redis.
+        site.call("queue.publish", topic="old", data=1)
+        site.call("jobset.open", topic="old", name="first")
+        shortage.fill(site, [])
+        step = {"topic": "old", "data": "x" * (100 if shortage.is_on_redis else 100_000)}
+        assert not site.accepts("jobset.open", topic="old", name="set", on_complete=step)
+        for topic in "old", "new":
+            assert site.accepts("jobset.open", topic=topic, name="set", on_complete=step,
+                                use_reserve=True) == shortage.admits_follow_ups
+
+
+@full_stores
 def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
     with site_for(shortage, Certificates(tmp_path / "ca")) as site:
         site.call("queue.publish", topic="old", data=1)
@@ -63,11 +80,6 @@ def test_a_publish_may_use_a_limited_reserve_of_memory(shortage, tmp_path):
         assert not site.accepts("queue.publish", topic="old", data="x" * 100_000)
         for topic in "old", "new":
             assert site.accepts("queue.publish", topic=topic, data="x" * 100_000,
-                                use_reserve=True) == shortage.admits_follow_ups
-        step = {"topic": "old", "data": "x" * 100_000}
-        assert not site.accepts("jobset.open", topic="old", name="set", on_complete=step)
-        for topic in "old", "other":
-            assert site.accepts("jobset.open", topic=topic, name="set", on_complete=step,
                                 use_reserve=True) == shortage.admits_follow_ups
         assert ("'new'" in str(site.call("queue.list"))) == shortage.admits_follow_ups
         assert not site.accepts("cache.put", key="k", value="x" * 100_000, use_reserve=True)
