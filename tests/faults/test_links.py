@@ -146,8 +146,14 @@ def test_an_idle_bulk_link_ends_with_the_control_link(net):
     """Otherwise a node forwards requests to a peer that it hears but cannot reach."""
     cluster = net()
     one, other, _ = cluster.nodes
+
+    def has_replicated_all():
+        groups = [node.raft()["groups"] for node in cluster]
+        return all(len({line[key] for line in lines for key in ("applied", "last_index")}) == 1
+                   and lines[0]["applied"] > 2 for lines in zip(*groups))
+
+    wait_until(has_replicated_all, what="the bulk links are idle")
     with healed(cluster):
-        time.sleep(1)  # until the bulk link is idle
         cluster.drop(one, other)
         lost = f'"peer connection lost" peer={other.name} link='
         wait_until(lambda: lost + "control" in one.log_text(), what="the control link times out")
