@@ -111,6 +111,11 @@ static void op_over(struct sim_op *op, enum op_outcome outcome,
     op_release(op);
 }
 
+void op_abandon(struct sim_op *op)
+{
+    op_over(op, OP_UNKNOWN, NULL);
+}
+
 /* --- attempts ------------------------------------------------------------------------ */
 
 static void attempt_begin(struct sim_op *op);

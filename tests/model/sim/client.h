@@ -97,6 +97,8 @@ struct sim_op *op_new(struct sim_client *client, enum rk_op op, op_done done);
 __attribute__((format(printf, 2, 3))) struct rk_slice op_text(struct sim_op *op,
                                                               const char *format, ...);
 void op_send(struct sim_op *op);
+/* Ends it with an unknown outcome, without telling the node. */
+void op_abandon(struct sim_op *op);
 /* Time until which the client may believe in a lease of ms that began not before from. */
 uint64_t client_belief_us(const struct sim_client *client, uint64_t from_us, uint64_t ms);
 

@@ -176,23 +176,20 @@ void sim_operator_remove(struct sim *sim, struct sim_node *node)
         sim_run_until(sim, sim->now_us + 10000);
 }
 
-/* The request waits in a paused node until the operator has given up. */
+/* The request waits in a paused node until the operator has given up. The node does not
+ * learn of that, so it still runs the request. */
 void sim_operator_replace_late(struct sim *sim)
 {
     struct sim_client *client = &sim->clients[sim->config.clients];
-    struct sim_node *paused = &sim->nodes[0], *replaced = &sim->nodes[1];
-    /* A paused leader would lose the request together with its leadership. */
-    if (paused->views[0].is_leader) paused = &sim->nodes[2];
-    if (!is_idle(sim) || !sim_members_has(sim, paused) || !sim_node_is_up(paused) ||
-        !sim_members_has(sim, replaced))
-        return;
+    RK_ASSERT(is_idle(sim) && sim->members.row_count >= 2);
+    struct sim_node *paused = &sim->nodes[sim->members.rows[0].slot];
+    struct sim_node *replaced = &sim->nodes[sim->members.rows[1].slot];
     struct sim_op *op = sim_operator_op(client, RK_OP_CLUSTER_REPLACE, replaced->at);
     op->only = paused;
     sim_node_pause(paused);
     op_send(op);
-    op->give_up_us = sim->now_us;
-    while (client->op != NULL)
-        sim_run_until(sim, sim->now_us + 10000);
+    sim_run_until(sim, sim->now_us + 10000);
+    op_abandon(op);
     sim->was_operator_idle = is_idle(sim);
     sim_node_resume(paused);
 }

@@ -58,6 +58,17 @@ static void settle(struct sim *sim, uint64_t limit_ms, const char *when)
     }
 }
 
+static void await_operator(struct sim *sim)
+{
+    uint64_t end_us = sim->now_us + 60000000;
+    while (!sim_operator_is_done(sim)) {
+        if (sim->now_us > end_us) sim_states_print(sim);
+        if (sim->now_us > end_us)
+            sim_fail(sim, "the groups do not reach the wished members");
+        sim_run_until(sim, sim->now_us + 50000);
+    }
+}
+
 /* Every node has applied as much as any other. */
 static bool is_level(struct sim *sim)
 {
@@ -116,13 +127,10 @@ void sim_run(struct sim *sim)
         sim_run_until(sim, sim->now_us + 50000);
     }
     if (config->days == 0) sim_clients_end(sim);
-    end_us = sim->now_us + 60000000;
-    if (sim->expected == SIM_REPLACE_AFTER_TIMEOUT) sim_operator_replace_late(sim);
-    while (!sim_operator_is_done(sim)) {
-        if (sim->now_us > end_us) sim_states_print(sim);
-        if (sim->now_us > end_us)
-            sim_fail(sim, "the groups do not reach the wished members");
-        sim_run_until(sim, sim->now_us + 50000);
+    await_operator(sim);
+    if (sim->expected == SIM_REPLACE_AFTER_TIMEOUT) {
+        sim_operator_replace_late(sim);
+        await_operator(sim);
     }
     /* Longer than any lease, session, wait, and what a new leader adds. */
     sim->is_ending = true;
