@@ -106,7 +106,7 @@ def put_with_ca_at(tmp_path_factory):
         def put(path, **variables):
             return subprocess.run(
                 ["unshare", "-rm", "sh", "-ec", script, "sh", path, BUILD / "clients/cli/rukun",
-                 "cache", "put", "k", "v", "--endpoints", f"tls://{node.rpc}", "--timeout", "5s"],
+                 "cache", "put", "k", "v", "--endpoints", f"tls://{node.rpc}"],
                 env={"PATH": os.environ["PATH"], **variables}, capture_output=True, text=True)
         yield put
 
