@@ -2,6 +2,7 @@ package rukun
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 const (
 	maxTokenSize     = 255
 	maxTokenFileSize = 4096
+	minSecretSize    = 16
 )
 
 // WithToken sets the access token. The default is RUKUN_TOKEN, or else the file RUKUN_TOKEN_FILE.
@@ -52,12 +54,21 @@ func tokenFromEnvironment() tokenSource {
 	return tokenSource{fixed: token}
 }
 
+// shownPath hides the name of a missing file, if that can be a misplaced token.
+func shownPath(path string) string {
+	if _, err := os.Stat(path); err == nil || len(path) < minSecretSize || path[0] == '/' || path[0] == '.' {
+		return path
+	}
+	return "***"
+}
+
 func tokenFile(path string) tokenSource {
-	name, advice := fmt.Sprintf("the token file %q", path), fmt.Sprintf("write a valid token to %q", path)
+	shown := shownPath(path)
+	name, advice := fmt.Sprintf("the token file %q", shown), fmt.Sprintf("write a valid token to %q", shown)
 	return tokenSource{name: name, advice: advice, read: func(context.Context) (string, error) {
 		file, err := os.Open(path)
 		if err != nil {
-			return "", err
+			return "", &os.PathError{Op: "open", Path: shown, Err: errors.Unwrap(err)}
 		}
 		defer file.Close()
 		content, err := io.ReadAll(io.LimitReader(file, maxTokenFileSize+1))

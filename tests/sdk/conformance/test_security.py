@@ -49,8 +49,10 @@ def test_a_bad_token_is_rejected(sdk: Sdk, token: str | None) -> None:
     assert error.code == "unauthorized" and "wrongwrong" not in error.message
 
 
-def test_a_token_in_place_of_its_file_is_not_shown(sdk: Sdk) -> None:
-    secret = "abcdefghij234" * 4
+@pytest.mark.parametrize("secret", [
+    "abcdefghij234" * 4, "0123456789abcdef" * 2, "q3Zk+8vN/x1LmT0aYw7RbPe5HcUo9dJs2Fg4iK6n+A=="],
+    ids=["generated", "hex", "base64"])
+def test_a_token_in_place_of_its_file_is_not_shown(sdk: Sdk, secret: str) -> None:
     error = sdk.start_connect(token=None, token_file=f"app.{secret}").error()
     assert "token file" in error.message and secret[:20] not in error.message
 

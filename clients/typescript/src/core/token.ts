@@ -7,6 +7,7 @@ import { clearTimeout, setTimeout } from "./timers";
 
 const TOKEN_BYTES_MAX = 255;
 const FILE_BYTES_MAX = 4096;
+const MAY_BE_SECRET = /^[^./].{15}/;
 
 /** A token that can change. */
 export interface TokenSource {
@@ -78,7 +79,8 @@ export function fileToken(path: string, limitMs: number): TokenSource {
   const read = async (): Promise<string> => {
     // The error is not kept as the cause, because its path can be a misplaced token.
     const bytes = await readFile(path).catch((error: Error) => {
-      throw invalid("tokenFile", `cannot read the token file "${path}": ${error.message}`);
+      const why = `cannot read the token file "${path}": ${error.message}`;
+      throw invalid("tokenFile", MAY_BE_SECRET.test(path) ? why.replaceAll(path, "***") : why);
     });
     const origin = `the token file "${path}"`;
     if (bytes.length > FILE_BYTES_MAX) {
