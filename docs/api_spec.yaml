@@ -14489,7 +14489,7 @@ components:
           description: "A hash of the input from which the creator derives the jobs. A new set stores it, so that a later run can tell whether its input has changed. A migration drops it."
         use_reserve:
           type: "boolean"
-          description: "For a worker that splits an accepted job. The set may use the same reserves as `queue.publish` with this field."
+          description: "For a worker that splits an accepted job. The set may use most of the reserves of `queue.publish` with this field."
           default: false
         client:
           type: "string"

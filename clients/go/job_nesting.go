@@ -11,6 +11,9 @@ import (
 
 const nestingSnoozeMin, nestingSnoozeMax = 20 * time.Second, 5 * time.Minute
 
+// spaceSnoozeMax limits the delay of a job whose own set does not fit yet.
+const spaceSnoozeMax = time.Minute
+
 // nestingSnooze is the time after which a waiting job runs again even if its worker has died.
 func nestingSnooze(set *JobSetInfo) time.Duration {
 	if quarter := time.Since(time.UnixMilli(set.CreatedAt)) / 4; quarter > nestingSnoozeMin {

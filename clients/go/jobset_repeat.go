@@ -7,15 +7,18 @@ import (
 	"rukun.invalid/rukun/api"
 )
 
-// addToHandler adds the set to the job whose handler is calling. It reports whether the set is named
-// after that job.
-func (s *JobSet) addToHandler(ctx context.Context) bool {
+// addToHandler adds the set to the job whose handler is calling. It returns that job's sets if this
+// one is named after it.
+func (s *JobSet) addToHandler(ctx context.Context) *handlerSets {
 	run, _ := ctx.Value(handlerSetsKey{}).(*handlerSets)
 	if run == nil {
-		return false
+		return nil
 	}
 	run.add(s, false)
-	return strings.Contains(s.name, run.messageID)
+	if !strings.Contains(s.name, run.messageID) {
+		return nil
+	}
+	return run
 }
 
 // submitAgain returns the state of a job's own set if it is already sealed. The list may have become

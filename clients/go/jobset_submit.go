@@ -34,7 +34,7 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 	if o.Key != nil || o.KeyByData {
 		u.keys = newMemberKeys(o)
 	}
-	if u.isOwn = s.addToHandler(ctx); u.isOwn {
+	if u.owner = s.addToHandler(ctx); u.owner != nil {
 		if info, isSealed, err := s.submitAgain(ctx, jobs, o); isSealed || err != nil {
 			return info, err
 		}
@@ -65,7 +65,7 @@ type submission struct {
 	isKeyed, isSealed           bool
 	hasStoredPrefix             bool // The list has had the set's checksum at its position.
 	isCreated, hasAdded         bool
-	isOwn                       bool // The set is named after the calling job, so it stores hashes.
+	owner                       *handlerSets // Of the calling job, if the set is named after it. It then stores hashes.
 }
 
 type submittedJob struct {
@@ -79,7 +79,7 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 		return JobSetInfo{}, err
 	}
 	keys := u.keys
-	if keys == nil && u.isOwn {
+	if keys == nil && u.owner != nil {
 		keys = newMemberKeys(u.options)
 	}
 	checksum, size := crc32.NewIEEE(), 0
@@ -113,14 +113,23 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 	return u.seal(ctx)
 }
 
-// mayUseReserve lets a job split although its backlog has used all space.
-func (u *submission) mayUseReserve(err error) bool { return u.isOwn && codeOf(err) == ErrFull }
+// store lets a job split although its backlog has used all space.
+func store[R any](u *submission, send func(useReserve bool) (R, error)) (R, error) {
+	response, err := send(false)
+	if u.owner == nil {
+		return response, err
+	}
+	if codeOf(err) == ErrFull {
+		response, err = send(true)
+	}
+	u.owner.lacksSpace.Store(codeOf(err) == ErrFull && asError(err).Field != "use_reserve")
+	return response, err
+}
 
 func (u *submission) open(ctx context.Context) error {
-	info, err := u.set.open(ctx, u.options, false)
-	if u.mayUseReserve(err) {
-		info, err = u.set.open(ctx, u.options, true)
-	}
+	info, err := store(u, func(useReserve bool) (JobSetInfo, error) {
+		return u.set.open(ctx, u.options, useReserve)
+	})
 	if codeOf(err) == ErrExists && u.options.SkipVerify {
 		info, err = u.set.Info(ctx) // It keeps its steps.
 	}
@@ -188,15 +197,14 @@ func (u *submission) publish(ctx context.Context, jobs []submittedJob) error {
 		if u.isKeyed {
 			request.JobsetKeys = append(request.JobsetKeys, job.key)
 		}
-		if u.isOwn {
+		if u.owner != nil {
 			request.JobsetHashes = append(request.JobsetHashes, memberHash(job.key))
 		}
 	}
-	response, err := fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
-	if u.mayUseReserve(err) {
-		request.UseReserve = true
-		response, err = fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
-	}
+	response, err := store(u, func(useReserve bool) (api.QueuePublishResponse, error) {
+		request.UseReserve = useReserve
+		return fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
+	})
 	switch code := codeOf(err); {
 	case err == nil && u.isKeyed:
 		u.storedCount, u.batch, u.hasAdded = response.Added, u.batch[len(jobs):], true

@@ -268,6 +268,11 @@ func (r *runner) settle(ctx context.Context, job *Job, failure error) {
 	case job.settled.Load():
 	case job.abandoned.Load(): // An outage or backpressure is not a failure of the job.
 		r.requeue(ctx, []*Job{job})
+	case job.sets.lacksSpace.Load() && !errors.Is(failure, ErrHandlerTimeout):
+		delay := minDuration(time.Duration(job.Attempt)*time.Second, spaceSnoozeMax)
+		if err := job.Snooze(ctx, delay); err != nil && !isLoss(err) {
+			r.options.OnError(job, fmt.Errorf("cannot snooze: %w", err))
+		}
 	default:
 		if err := job.Nack(ctx, failure); err != nil && !isLoss(err) {
 			r.options.OnError(job, fmt.Errorf("cannot nack: %w", err))

@@ -10,13 +10,14 @@
 #include "policy/pressure.h"
 
 enum rk_purpose {
-    RK_FOR_FREEING,  /* acks, releases, deletes, purges, and writes that add nothing net */
-    RK_FOR_DRAINING, /* consumes and redrives, which load messages so that they can go */
-    RK_FOR_MOVING,   /* follow-up messages and the relay's deliveries */
-    RK_FOR_LOCKING,  /* locks and sessions */
-    RK_FOR_SETTINGS, /* new topics, caches, subscriptions, schedules, tokens and roles */
-    RK_FOR_STORING,  /* publishes and cache writes */
-    RK_FOR_RESULTS,  /* acks and progress reports with a large value */
+    RK_FOR_FREEING,   /* acks, releases, deletes, purges, and writes that add nothing net */
+    RK_FOR_DRAINING,  /* consumes and redrives, which load messages so that they can go */
+    RK_FOR_MOVING,    /* follow-up messages and the relay's deliveries */
+    RK_FOR_SPLITTING, /* a worker's new job set, which must leave space for its jobs */
+    RK_FOR_LOCKING,   /* locks and sessions */
+    RK_FOR_SETTINGS,  /* new topics, caches, subscriptions, schedules, tokens and roles */
+    RK_FOR_STORING,   /* publishes and cache writes */
+    RK_FOR_RESULTS,   /* acks and progress reports with a large value */
     RK_FOR_SET_RESULTS, /* acks whose value a job set keeps, so that it cannot be evicted */
     RK_FOR_REASONS,     /* nacks with a reason, which they can go without */
     RK_FOR_RETRIES,     /* the response that any request stores for a retry */

@@ -71,7 +71,7 @@ Submission.__index = Submission
 -- Encodes all jobs, so that an invalid one raises its error before the set exists.
 function Submission:prepare(list, each, options)
     local key_of, sum = key_function(options), 0
-    local own_key_of = self.is_own and key_function({ key_by_data = true })
+    local own_key_of = self.owner and key_function({ key_by_data = true })
     local each_size = #assert(json.encode(each))
     for i, item in ipairs(list) do
         local is_raw = options.raw
@@ -80,7 +80,7 @@ function Submission:prepare(list, each, options)
         for name, value in pairs(each) do fields[name] = value end
         local key = key_of and key_of(item, text, is_raw) or ""
         if key_of then sum = (sum + leading(core.sha256(key), 12)) % 0x1000000000000 end
-        local hash = self.is_own and
+        local hash = self.owner and
             core.sha256(key_of and key or own_key_of(item, text, is_raw)):sub(1, HASH_DIGITS)
         self.jobs[i] = { fields = values.put_payload(fields, item, is_raw), key = key,
                          hash = hash, size = #text + #key + each_size }
@@ -132,10 +132,13 @@ end
 -- A job must be able to split although its backlog has used all space.
 function Submission:store(operation, fields)
     local response, message, code, details = self.set.client:call(operation, fields)
-    if code ~= "full" or not self.is_own then return response, message, code, details end
-    fields.use_reserve = true
-    response, message, code, details = self.set.client:call(operation, fields)
-    fields.use_reserve = nil
+    if not self.owner then return response, message, code, details end
+    if code == "full" then
+        fields.use_reserve = true
+        response, message, code, details = self.set.client:call(operation, fields)
+        fields.use_reserve = nil
+    end
+    self.owner.lacks_space = code == "full" and details.field ~= "use_reserve"
     return response, message, code, details
 end
 
@@ -176,7 +179,7 @@ function Submission:publish(after)
     local response, message, code, details = self:store("queue.publish", {
         topic = self.set.topic, jobset = self.set.name, messages = messages,
         jobset_offset = stored.added, jobset_checksum = checksum,
-        jobset_hashes = self.is_own and hashes or nil,
+        jobset_hashes = self.owner and hashes or nil,
         jobset_incarnation = stored.incarnation, jobset_keys = stored.keyed and keys or nil })
     if response then
         stored.added = stored.keyed and response.added or stored.added + #messages
@@ -251,11 +254,11 @@ return function(set, list, opening, each, options)
         sent = 0, request_max = REQUEST_JOBS, is_created = false,
     }, Submission)
     local job = shared.handler_job()
-    self.is_own = job ~= nil and set.name:find(job.message_id, 1, true) ~= nil
+    self.owner = job and set.name:find(job.message_id, 1, true) and job
     if job then nesting.add(job, set) end
     self:prepare(list, each, options)
     local result, message, code, details
-    if self.is_own then
+    if self.owner then
         result, message, code, details = self:check_repeat()
         if result then return result end
         if result == nil then return nil, message, code, details end

@@ -1195,8 +1195,8 @@ type JobsetOpenRequest struct {
 	// A hash of the input from which the creator derives the jobs. A new set stores it, so that a
 	// later run can tell whether its input has changed. A migration drops it.
 	Origin int64 `msgpack:"origin,omitempty"`
-	// For a worker that splits an accepted job. The set may use the same reserves as `queue.publish`
-	// with this field.
+	// For a worker that splits an accepted job. The set may use most of the reserves of
+	// `queue.publish` with this field.
 	UseReserve bool `msgpack:"use_reserve,omitempty"`
 }
 

@@ -25,6 +25,7 @@ static enum rk_purpose purpose_of(const struct write *write, const struct charge
                                   int part)
 {
     if (write->area == RK_QUOTA_LOCKS) return RK_FOR_LOCKING;
+    if (write->uses_reserve && write->op == RK_OP_JOBSET_OPEN) return RK_FOR_SPLITTING;
     if (charge->is_move || write->uses_reserve ||
         (write->op == RK_OP_DELIVER && is_waiting(part)))
         return RK_FOR_MOVING;
@@ -254,10 +255,10 @@ void rk_write_rejection(struct rk_reply *out, const struct write *write,
     struct rk_claim claim = claim_of(write, charge, part);
     const char *unit = part % 2 == 0 ? "bytes" : "objects";
     bool is_oversized = write->op == RK_OP_QUEUE_ACK && can_never_fit(write);
-    rk_broker_error(out, write->op, RK_EFULL,
-                    !is_oversized                        ? NULL
-                    : write->request->message_count != 0 ? "publish"
-                                                         : "value",
+    const char *field = NULL; /* tells a worker that waiting may never help */
+    if (is_oversized) field = write->request->message_count != 0 ? "publish" : "value";
+    if (write->uses_reserve && claim.amount > claim.limit) field = "use_reserve";
+    rk_broker_error(out, write->op, RK_EFULL, field,
                     "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
                     " %s %s and this write adds %" PRIu64 "; %s, or raise %s_max",
                     shown_size(prefix), (const char *)prefix.data, claim.used, claim.limit,

@@ -162,6 +162,13 @@ static void ask_for_topic(struct write *write, struct rk_slice topic, rk_broker_
     start(write, &request, done);
 }
 
+/* Only its jobs let an open set end, and they can exceed what new sets leave of the
+ * reserve. */
+static bool feeds_set(const struct write *write)
+{
+    return write->uses_reserve && write->request->jobset.size != 0;
+}
+
 static void on_topic(void *context, const struct rk_reply *info)
 {
     struct write *write = ended(context);
@@ -171,11 +178,13 @@ static void on_topic(void *context, const struct rk_reply *info)
     write->outboxes = (struct rk_amount){.waiting_bytes = stats->outbox_bytes,
                                          .waiting_objects = stats->outbox};
     write->feeds_drained_topic = comes_from_quota(write) && is_drained(stats);
+    if (feeds_set(write))
+        write->drained_count = is_drained(stats) ? write->request->message_count : 0;
 }
 
 static void look_up_topic(struct write *write)
 {
-    bool is_needed = comes_from_quota(write);
+    bool is_needed = comes_from_quota(write) || feeds_set(write);
     for (uint32_t i = 0; i < write->charge_count; i++)
         is_needed |= write->charges[i].cost.waiting_objects != 0;
     write->lookup = LOOKUP_DONE;

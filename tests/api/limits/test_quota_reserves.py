@@ -45,13 +45,13 @@ def test_use_reserve_doubles_the_limit(rpc, operation, fields_of):  # noqa: F811
     rejection(rpc, operation, **fields_of(prefix + "c"))
 
 
-def test_use_reserve_doubles_the_bytes_of_job_sets(rpc):  # noqa: F811
+def test_job_sets_may_use_most_of_the_reserve(rpc):  # noqa: F811
     prefix = new_quota(rpc, bytes_max=55_000)
     fields = {"topic": prefix + "rows", "on_complete": {"topic": prefix + "t", "data": "x" * 9000}}
     count_accepted(rpc, "jobset.open", lambda n: fields | {"name": f"a{n}"})
     assert 35_000 < usage(rpc, prefix)[1] <= 55_000
     count_accepted(rpc, "jobset.open", lambda n: fields | {"name": f"b{n}", "use_reserve": True})
-    assert 70_000 < usage(rpc, prefix)[1] <= 110_000
+    assert 70_000 < usage(rpc, prefix)[1] <= 1.75 * 55_000
 
 
 full_stores = pytest.mark.parametrize(
@@ -110,3 +110,16 @@ def test_a_forwarded_publish_keeps_its_reserve(tmp_path):
                               "forward": True}
                     wait_until(functools.partial(is_full_for, connection, fields))
                     connection.call("queue.publish", **fields, use_reserve=True)
+
+
+@pytest.mark.embedded("it starts its own Redis server")
+def test_new_job_sets_leave_some_of_the_overdraft_to_their_jobs(tmp_path):
+    shortage = next(one for one in SHORTAGES if one.name == "redis")
+    with site_for(shortage, Certificates(tmp_path / "ca")) as site:
+        site.call("jobset.open", topic="rows", name="first")
+        site.call("queue.publish", topic="rows", jobset="first", data=1)
+        shortage.fill(site, [])
+        step = {"topic": "ends", "data": "x" * 2000}
+        assert not all(site.accepts("jobset.open", topic="rows", name=str(number), on_complete=step,
+                                    use_reserve=True) for number in range(1000))
+        assert site.accepts("queue.publish", topic="rows", jobset="first", data=2, use_reserve=True)

@@ -45,6 +45,10 @@ static void test_recovery_has_reserves(void **state)
     assert_true(ceiling(RK_RESOURCE_MEMORY, RK_FOR_MOVING, RK_HOLDS_LITTLE) > storing);
     assert_true(ceiling(RK_RESOURCE_MEMORY, RK_FOR_DRAINING, RK_HOLDS_LITTLE) > storing);
 
+    assert_in_range(ceiling(RK_RESOURCE_MEMORY, RK_FOR_SPLITTING, RK_HOLDS_LITTLE),
+                    storing + 1,
+                    ceiling(RK_RESOURCE_MEMORY, RK_FOR_MOVING, RK_HOLDS_LITTLE) - 1);
+
     assert_false(rk_disk_admits(RK_DISK_TIGHT, RK_FOR_STORING, RK_HOLDS_LAST));
     assert_true(rk_disk_admits(RK_DISK_FULL, RK_FOR_LOCKING, RK_HOLDS_MUCH));
     assert_true(rk_disk_admits(RK_DISK_EXHAUSTED, RK_FOR_MOVING, RK_HOLDS_LITTLE));

@@ -22,10 +22,11 @@ current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
 class HandlerSets:
     """The sets that one run of a job has submitted or waited for."""
 
-    __slots__ = ("has_waited", "_owner", "_names")
+    __slots__ = ("has_waited", "lacks_space", "_owner", "_names")
 
     def __init__(self, message_id: str):
         self.has_waited = False
+        self.lacks_space = False  # the last write to one of its own sets can fit later
         self._owner = message_id
         self._names: dict[tuple[str, str], None] = {}
 

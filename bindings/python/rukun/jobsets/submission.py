@@ -56,7 +56,8 @@ class Submission:
         self._stored_count = self._stored_checksum = self._incarnation = self._digest = 0
         self._is_keyed = self._is_sealed = self._is_created = self._has_added = False
         self._has_stored_prefix = False  # the list has had the set's checksum at its position
-        self._own_keys: Keys | None = None  # for the hashes, if the set is the calling job's
+        self._owner: retention.HandlerSets | None = None  # if the set is the calling job's
+        self._own_keys: Keys | None = None  # for the hashes of that set
         self._submitted: JobSetInfo | None = None  # that set, if it was already sealed
         self._hashes: set[str] = set()  # of that sealed set
 
@@ -66,7 +67,7 @@ class Submission:
         if (sets := retention.current.get()) is not None:
             sets.add(self._key)
         if sets is not None and sets.owns(self._key["name"]):
-            self._own_keys = self._keys or Keys(None)
+            self._owner, self._own_keys = sets, self._keys or Keys(None)
             with contextlib.suppress(errors.NotFound, errors.Forbidden):
                 info = yield "jobset.info", self._key
                 if info["state"] not in ("open", "expired"):
@@ -218,12 +219,16 @@ class Submission:
 
     def _store(self, operation: str, fields: Fields) -> Steps[Fields]:
         """A job must be able to split although its backlog has used all space."""
-        try:
+        if self._owner is None:
             return (yield from self._request(operation, fields))
-        except errors.Full:
-            if self._own_keys is None:
-                raise
-        return (yield from self._request(operation, fields | {"use_reserve": True}))
+        self._owner.lacks_space = False
+        with contextlib.suppress(errors.Full):
+            return (yield from self._request(operation, fields))
+        try:
+            return (yield from self._request(operation, fields | {"use_reserve": True}))
+        except errors.Full as error:
+            self._owner.lacks_space = error.field != "use_reserve"
+            raise
 
     def _request(self, operation: str, fields: Fields) -> Steps[Fields]:
         try:

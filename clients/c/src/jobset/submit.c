@@ -31,9 +31,10 @@ struct submission {
     struct rk_message_in each; /* the options of every job */
     struct rk_message_in steps[3];
     struct rk_message_in *batch;
-    uint32_t *checksums;     /* [n] covers the first n jobs */
-    struct rk_slice *keys;   /* NULL: it resumes only by position */
-    struct rk_slice *hashes; /* NULL unless the set is named after the calling job */
+    uint32_t *checksums;      /* [n] covers the first n jobs */
+    struct rk_slice *keys;    /* NULL: it resumes only by position */
+    struct rk_handler *owner; /* the calling job, if the set is named after it */
+    struct rk_slice *hashes;  /* NULL unless it has an owner */
     uint64_t digest;
     struct rk_set_state set;
     uint64_t incarnation;
@@ -85,9 +86,10 @@ static enum rk_status keys_fill(struct submission *u)
 
 static enum rk_status hashes_fill(struct submission *u)
 {
-    const struct rk_handler *handler = rk_handler_current();
+    struct rk_handler *handler = rk_handler_current();
     const char *job = handler != NULL ? handler->message_id : NULL;
     if (job == NULL || strstr(u->name, job) == NULL) return RK_OK;
+    u->owner = handler;
     struct rk_slice *hashes = rk_arena_calloc(&u->arena, u->count + 1, sizeof(*hashes));
     if (hashes == NULL) return rk_error_set(u->err, RK_ENOMEM, "out of memory");
     enum rk_status status =
@@ -174,7 +176,9 @@ static enum rk_status check_repeat(bool *out, struct submission *u)
 static bool may_use_reserve(const struct submission *u, struct rk_request *request,
                             enum rk_status status)
 {
-    if (status != RK_EFULL || u->hashes == NULL || request->use_reserve) return false;
+    if (u->owner == NULL) return false;
+    u->owner->lacks_space = status == RK_EFULL && strcmp(u->err->field, "use_reserve") != 0;
+    if (status != RK_EFULL || request->use_reserve) return false;
     request->use_reserve = true;
     return true;
 }
@@ -347,23 +351,26 @@ rukun_status rukun_jobset_submit(rukun_client *client, const char *topic, const 
                                  const rukun_submit_opts *opts, rukun_jobset_info *info,
                                  rukun_error *err)
 {
+    rukun_error problem;
+    rukun_error_init(&problem);
     struct submission u = {.client = client,
                            .topic = topic,
                            .name = name,
                            .jobs = jobs,
                            .count = count,
-                           .err = err,
+                           .err = &problem,
                            .request_max = RK_BATCH_MAX};
     rukun_submit_opts_init(&u.opts);
     rk_arena_init(&u.arena);
     RK_GUARD(guard, submission_fini, &u);
-    enum rk_status status = RK_OPTIONS_TAKE(&u.opts, opts, "opts", err);
+    enum rk_status status = RK_OPTIONS_TAKE(&u.opts, opts, "opts", u.err);
     if (status == RK_OK) status = prepare(&u);
     bool is_repeat = false;
     if (status == RK_OK && u.hashes != NULL) status = check_repeat(&is_repeat, &u);
     if (status == RK_OK && !is_repeat) status = open_set(&u);
     if (status == RK_OK && !is_repeat) status = add_missing(&u);
     if (status == RK_OK && !is_repeat) status = seal(&u);
+    if (status != RK_OK) rk_error_copy(err, &problem);
     if (status != RK_OK && (u.is_created || u.has_added)) rk_error_set_unknown(err);
     if (status == RK_OK) rk_set_note_submit(client, topic, name);
     u.set.info.created = u.is_created;

@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "queue/acks.h"
 
-enum { STALL_MIN_MS = 2000, FULL_PAUSE_MS = 250 };
+enum { STALL_MIN_MS = 2000, FULL_PAUSE_MS = 250, SPACE_SECONDS_MAX = 60 };
 
 struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, size_t index)
 {
@@ -379,6 +379,19 @@ static enum rk_status timeout_end(struct rk_work *work, enum rk_status status,
     return is_settled || timeout_stop(work, err) == RK_OK ? status : RK_ESTALE;
 }
 
+/* Backpressure on the job's own set is not a failure. */
+static rukun_status give_back(const struct rk_work *work, const char *reason,
+                              rukun_error *err)
+{
+    const rukun_work *shown = &work->shown;
+    bool has_timed_out = work->timeout_at_ms != 0 && rk_now_ms() >= work->timeout_at_ms;
+    if (!work->handler.lacks_space || has_timed_out)
+        return rukun_queue_fail(shown->client, shown->id, RUKUN_WAIT_FOREVER, reason, err);
+    uint32_t attempt = rukun_delivery_attempt(shown->deliveries, shown->index);
+    return rukun_queue_snooze(shown->client, shown->id,
+                              1000 * rk_sooner(attempt, SPACE_SECONDS_MAX), err);
+}
+
 void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_status status,
                     rukun_error *err)
 {
@@ -417,9 +430,7 @@ void rk_work_finish(struct rk_runner *runner, struct rk_work *work, enum rk_stat
     rk_runner_report(runner, work, err);
     rukun_error failure;
     rukun_error_init(&failure);
-    if (may_nack &&
-        rukun_queue_fail(client, work->shown.id, RUKUN_WAIT_FOREVER, err->message,
-                         &failure) != RUKUN_OK &&
+    if (may_nack && give_back(work, err->message, &failure) != RUKUN_OK &&
         !is_lost((enum rk_status)failure.code))
         rk_runner_report(runner, work, &failure);
 }

@@ -1286,8 +1286,8 @@ export interface JobsetOpenRequest {
    */
   origin?: number | undefined;
   /**
-   * For a worker that splits an accepted job. The set may use the same reserves as `queue.publish`
-   * with this field.
+   * For a worker that splits an accepted job. The set may use most of the reserves of
+   * `queue.publish` with this field.
    */
   use_reserve?: boolean | undefined;
 }

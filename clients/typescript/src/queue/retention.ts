@@ -67,6 +67,8 @@ async function retainUnowned(core: Core, options: CallOptions): Promise<void> {
 export class HandlerSets {
   /** The job's ack then releases the sets. */
   hasWaited = false;
+  /** The last write to one of the job's own sets can fit later. */
+  lacksSpace = false;
   private readonly sets = new Map<string, SetName>();
 
   constructor(private readonly core: Core, private readonly owner: string) {}

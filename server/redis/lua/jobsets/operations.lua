@@ -190,7 +190,7 @@ local function main()
     local verb, name = ARGV[RK_ARG_OP]:match('%.(.*)'), ARGV[RK_SET_NAME]
     if verb == 'open' or verb == 'seal' or verb == 'retain' or verb == 'cancel' then
         local is_new = verb == 'open' and call('HEXISTS', KEYS[RK_KEYS_TOPIC] .. ':sets', name) == 0
-        if is_new then begin_overdraft() end
+        if is_new then begin_overdraft(OVERDRAWN_SHARE - 0.01) end -- the rest is for its jobs
         begin(is_new)
     end
     local topic = topic_begin()

@@ -58,7 +58,7 @@ local function main()
     local answer = repeated_answer()
     if answer then return answer end
     -- This comes first, because the node lists a new topic for such a request even in a full Redis.
-    begin_overdraft()
+    begin_overdraft(OVERDRAWN_SHARE)
     answer = not lacks_set and not_ready(topic)
     if answer then return answer end
     begin(true)

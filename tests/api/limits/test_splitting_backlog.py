@@ -1,0 +1,83 @@
+"""A backlog that has filled its quota drains although each of its jobs submits a job set."""
+
+import threading
+
+import pytest
+import rukun
+from rukun.worker import Worker
+
+from api.limits.test_quotas import accepted, new_quota, rpc, usage  # noqa: F401
+from harness.rukun_cluster import RpcError, wait_until
+
+LIMIT = 30_000
+
+
+def open_sets_fill_their_reserve(rpc, prefix):  # noqa: F811
+    number = 0
+    while accepted(rpc, rpc.send("jobset.open", topic=prefix + "parts", name=f"s{number}",
+                                 use_reserve=True)):
+        number += 1
+    assert 1.7 * LIMIT < usage(rpc, prefix)[1] <= 1.75 * LIMIT
+
+
+def test_open_sets_cannot_keep_out_their_own_jobs(rpc):  # noqa: F811
+    prefix = new_quota(rpc, bytes_max=LIMIT)
+    open_sets_fill_their_reserve(rpc, prefix)
+
+    def is_published(size=LIMIT // 3, **fields):
+        return accepted(rpc, rpc.send("queue.publish", topic=prefix + "parts", data="x" * size,
+                                      **fields))
+
+    assert not is_published(use_reserve=True) and not is_published(jobset="s0")
+    assert is_published(jobset="s0", use_reserve=True)
+    assert not is_published(jobset="s1", use_reserve=True), "the topic's workers have a job"
+    rpc.call("queue.ack", id=rpc.call("queue.consume", topic=prefix + "parts")["id"])
+    assert is_published(LIMIT // 10, jobset="s1", use_reserve=True)
+    assert is_published(LIMIT // 10, jobset="s2", use_reserve=True), "the sets have left space"
+
+
+@pytest.mark.parametrize("size, field", [(LIMIT - 1000, None), (LIMIT, "use_reserve")])
+def test_a_write_beyond_the_whole_quota_is_marked(rpc, size, field):  # noqa: F811
+    prefix = new_quota(rpc, bytes_max=LIMIT)
+    open_sets_fill_their_reserve(rpc, prefix)
+    with pytest.raises(RpcError) as caught:
+        rpc.call("queue.publish", topic=prefix + "parts", data="x" * size, use_reserve=True)
+    assert (caught.value.code, caught.value.problem.get("field")) == ("full", field)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("continuation", ["step", "wait"])
+def test_the_backlog_drains_without_a_failure(cluster, rpc, continuation):  # noqa: F811
+    prefix = new_quota(rpc, bytes_max=LIMIT)
+    rpc.call("queue.configure", topic=prefix + "orders", deliveries_max=1)
+    count = 0
+    while accepted(rpc, rpc.send("queue.publish", topic=prefix + "orders", data=count)):
+        count += 1
+    done, stop = set(), threading.Event()
+    with rukun.Client(cluster["n1"].rpc) as client:
+        app = Worker(client)
+
+        @app.handler(prefix + "orders")
+        def split(job):
+            parts = client.queue(prefix + "parts").jobset(job.message_id)
+            if continuation == "step":
+                parts.submit(range(5), on_complete=rukun.Message(prefix + "ends", job.data))
+            else:
+                parts.submit(range(5))
+                job.wait_for(parts)
+                done.add(job.data)
+
+        app.handler(prefix + "parts")(lambda job: None)
+        app.handler(prefix + "ends")(lambda job: done.add(job.data))
+        worker = threading.Thread(target=app.run, kwargs={"stop": stop})
+        worker.start()
+        try:
+            def is_drained():
+                assert rpc.call("queue.info", topic=prefix + "orders")["dead"] == 0
+                return len(done) == count
+
+            wait_until(is_drained, 180)
+        finally:
+            stop.set()
+            worker.join()
+    assert count > 50
