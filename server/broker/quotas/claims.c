@@ -37,6 +37,7 @@ static enum rk_purpose purpose_of(const struct write *write, const struct charge
 static enum rk_standing standing_of(const struct write *write, uint64_t limit, int part)
 {
     if (write->is_last) return RK_HOLDS_LAST;
+    if (write->feeds_drained_set) return RK_HOLDS_LITTLE;
     if (!is_waiting(part))
         return write->drained_count != 0 &&
                        write->drained_count == write->request->message_count

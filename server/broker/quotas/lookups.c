@@ -79,10 +79,15 @@ static void look_up_entry(struct write *write)
     start(write, &request, on_entry);
 }
 
+static void look_up_topic(struct write *write);
+
 static void on_jobset(void *context, const struct rk_reply *info)
 {
     struct write *write = ended(context);
-    if (info->status == RK_OK) set_cost(write, 0);
+    if (info->status == RK_OK)
+        set_cost(write, 0);
+    else
+        look_up_topic(write);
 }
 
 static void look_up_jobset(struct write *write)
@@ -162,11 +167,12 @@ static void ask_for_topic(struct write *write, struct rk_slice topic, rk_broker_
     start(write, &request, done);
 }
 
-/* Only its jobs let an open set end, and they can exceed what new sets leave of the
- * reserve. */
+/* An early stage can use up the reserve with its job sets, and only the later stages free
+ * it. A set on a drained topic therefore gets a further one. */
 static bool feeds_set(const struct write *write)
 {
-    return write->uses_reserve && write->request->jobset.size != 0;
+    return write->uses_reserve &&
+           (write->op == RK_OP_JOBSET_OPEN || write->request->jobset.size != 0);
 }
 
 static void on_topic(void *context, const struct rk_reply *info)
@@ -178,8 +184,7 @@ static void on_topic(void *context, const struct rk_reply *info)
     write->outboxes = (struct rk_amount){.waiting_bytes = stats->outbox_bytes,
                                          .waiting_objects = stats->outbox};
     write->feeds_drained_topic = comes_from_quota(write) && is_drained(stats);
-    if (feeds_set(write))
-        write->drained_count = is_drained(stats) ? write->request->message_count : 0;
+    write->feeds_drained_set = feeds_set(write) && is_drained(stats);
 }
 
 static void look_up_topic(struct write *write)

@@ -50,9 +50,10 @@ struct write {
     struct rk_amount outboxes;        /* of that topic, at the lookup */
     struct rk_amount admitted_before; /* by the first quota, and applied before it */
     bool feeds_drained_topic;         /* a delivery from under a quota to such a topic */
-    bool is_last;                     /* it was therefore cut to one message */
-    uint32_t drained_count;           /* of its first messages, whose topics are drained */
-    struct rk_reply *rejection;       /* of a delivery, unless it starts with duplicates */
+    bool feeds_drained_set;     /* it may use the reserve for a job set on such a topic */
+    bool is_last;               /* that delivery was therefore cut to one message */
+    uint32_t drained_count;     /* of an ack's first follow-ups, whose topics are drained */
+    struct rk_reply *rejection; /* of a delivery, unless it starts with duplicates */
 };
 
 /* costs.c */

@@ -47,6 +47,7 @@ def test_use_reserve_doubles_the_limit(rpc, operation, fields_of):  # noqa: F811
 
 def test_job_sets_may_use_most_of_the_reserve(rpc):  # noqa: F811
     prefix = new_quota(rpc, bytes_max=55_000)
+    rpc.call("queue.publish", topic=prefix + "rows", data=1)  # an empty topic would get more
     fields = {"topic": prefix + "rows", "on_complete": {"topic": prefix + "t", "data": "x" * 9000}}
     count_accepted(rpc, "jobset.open", lambda n: fields | {"name": f"a{n}"})
     assert 35_000 < usage(rpc, prefix)[1] <= 55_000

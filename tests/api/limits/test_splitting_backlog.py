@@ -1,5 +1,6 @@
 """A backlog that has filled its quota drains although each of its jobs submits a job set."""
 
+import itertools
 import threading
 
 import pytest
@@ -12,34 +13,44 @@ from harness.rukun_cluster import RpcError, wait_until
 LIMIT = 30_000
 
 
-def open_sets_fill_their_reserve(rpc, prefix):  # noqa: F811
-    number = 0
-    while accepted(rpc, rpc.send("jobset.open", topic=prefix + "parts", name=f"s{number}",
-                                 use_reserve=True)):
-        number += 1
-    assert 1.7 * LIMIT < usage(rpc, prefix)[1] <= 1.75 * LIMIT
+def fill_with_open_sets(rpc, prefix, topic):  # noqa: F811
+    """Returns the usage as a multiple of the limit."""
+    for number in itertools.count():
+        if not accepted(rpc, rpc.send("jobset.open", topic=prefix + topic, name=f"s{number}",
+                                      use_reserve=True)):
+            return usage(rpc, prefix)[1] / LIMIT
 
 
-def test_open_sets_cannot_keep_out_their_own_jobs(rpc):  # noqa: F811
+def is_published(rpc, topic, size, **fields):  # noqa: F811
+    return accepted(rpc, rpc.send("queue.publish", topic=topic, data="x" * size, **fields))
+
+
+def test_open_sets_leave_space_for_their_jobs(rpc):  # noqa: F811
     prefix = new_quota(rpc, bytes_max=LIMIT)
-    open_sets_fill_their_reserve(rpc, prefix)
+    topic = prefix + "parts"
+    rpc.call("queue.publish", topic=topic, data=1)
+    assert 1.7 < fill_with_open_sets(rpc, prefix, "parts") <= 1.75
+    assert not is_published(rpc, topic, LIMIT // 5, jobset="s0")
+    assert is_published(rpc, topic, LIMIT // 5, jobset="s0", use_reserve=True)
+    assert not is_published(rpc, topic, LIMIT // 5, jobset="s0", use_reserve=True)
 
-    def is_published(size=LIMIT // 3, **fields):
-        return accepted(rpc, rpc.send("queue.publish", topic=prefix + "parts", data="x" * size,
-                                      **fields))
 
-    assert not is_published(use_reserve=True) and not is_published(jobset="s0")
-    assert is_published(jobset="s0", use_reserve=True)
-    assert not is_published(jobset="s1", use_reserve=True), "the topic's workers have a job"
-    rpc.call("queue.ack", id=rpc.call("queue.consume", topic=prefix + "parts")["id"])
-    assert is_published(LIMIT // 10, jobset="s1", use_reserve=True)
-    assert is_published(LIMIT // 10, jobset="s2", use_reserve=True), "the sets have left space"
+def test_sets_on_an_empty_topic_get_a_further_reserve(rpc):  # noqa: F811
+    prefix = new_quota(rpc, bytes_max=LIMIT)
+    topic = prefix + "parts"
+    assert 2.45 < fill_with_open_sets(rpc, prefix, "parts") <= 2.5
+    assert not is_published(rpc, topic, 100, use_reserve=True)
+    assert not is_published(rpc, topic, LIMIT * 2 // 3, jobset="s0", use_reserve=True)
+    assert is_published(rpc, topic, 100, jobset="s0", use_reserve=True)
+    assert not is_published(rpc, topic, 100, jobset="s1", use_reserve=True)
+    rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"])
+    assert is_published(rpc, topic, 100, jobset="s1", use_reserve=True)
 
 
 @pytest.mark.parametrize("size, field", [(LIMIT - 1000, None), (LIMIT, "use_reserve")])
 def test_a_write_beyond_the_whole_quota_is_marked(rpc, size, field):  # noqa: F811
     prefix = new_quota(rpc, bytes_max=LIMIT)
-    open_sets_fill_their_reserve(rpc, prefix)
+    fill_with_open_sets(rpc, prefix, "parts")
     with pytest.raises(RpcError) as caught:
         rpc.call("queue.publish", topic=prefix + "parts", data="x" * size, use_reserve=True)
     assert (caught.value.code, caught.value.problem.get("field")) == ("full", field)
