@@ -57,6 +57,8 @@ describe("tokens", { concurrency: true }, () => {
     const secret = "abcdefghij234".repeat(4);
     await assert.rejects(node.connect(t, { tokenFile: `app.${secret}` }),
       (error) => /ENOENT/.test(inspect(error)) && !inspect(error).includes(secret));
+    await assert.rejects(node.connect(t, { tokenFile: [...secret].join("\0") }),
+      (error) => !/b\W+x00c/.test(inspect(error)));
   });
 
   it("a callback that hangs once is called again", async (t) => {

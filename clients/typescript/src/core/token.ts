@@ -78,9 +78,9 @@ export function fixedToken(typed: string | undefined): string | undefined {
 export function fileToken(path: string, limitMs: number): TokenSource {
   const read = async (): Promise<string> => {
     // The error is not kept as the cause, because its path can be a misplaced token.
-    const bytes = await readFile(path).catch((error: Error) => {
-      const why = `cannot read the token file "${path}": ${error.message}`;
-      throw invalid("tokenFile", MAY_BE_SECRET.test(path) ? why.replaceAll(path, "***") : why);
+    const bytes = await readFile(path).catch((error: Error & { code?: string }) => {
+      const why = MAY_BE_SECRET.test(path) ? `"***": ${error.code}` : `"${path}": ${error.message}`;
+      throw invalid("tokenFile", `cannot read the token file ${why}`);
     });
     const origin = `the token file "${path}"`;
     if (bytes.length > FILE_BYTES_MAX) {
