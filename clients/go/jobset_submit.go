@@ -122,7 +122,9 @@ func store[R any](u *submission, send func(useReserve bool) (R, error)) (R, erro
 	if codeOf(err) == ErrFull {
 		response, err = send(true)
 	}
-	u.owner.lacksSpace.Store(codeOf(err) == ErrFull && asError(err).Field != "use_reserve")
+	if code := codeOf(err); (code == ErrBusy || code == ErrFull) && asError(err).Field != "use_reserve" {
+		u.owner.lacksSpace.Store(true)
+	}
 	return response, err
 }
 

@@ -138,7 +138,9 @@ function Submission:store(operation, fields)
         response, message, code, details = self.set.client:call(operation, fields)
         fields.use_reserve = nil
     end
-    self.owner.lacks_space = code == "full" and details.field ~= "use_reserve"
+    if (code == "busy" or code == "full") and details.field ~= "use_reserve" then
+        self.owner.lacks_space = true
+    end
     return response, message, code, details
 end
 

@@ -184,7 +184,9 @@ static void on_topic(void *context, const struct rk_reply *info)
     write->outboxes = (struct rk_amount){.waiting_bytes = stats->outbox_bytes,
                                          .waiting_objects = stats->outbox};
     write->feeds_drained_topic = comes_from_quota(write) && is_drained(stats);
-    write->feeds_drained_set = feeds_set(write) && is_drained(stats);
+    /* Open sets must not pile up in the space that their jobs need. */
+    write->feeds_drained_set = feeds_set(write) && is_drained(stats) &&
+                               (write->op != RK_OP_JOBSET_OPEN || stats->jobsets_open == 0);
 }
 
 static void look_up_topic(struct write *write)

@@ -38,6 +38,24 @@ def test_a_job_submits_its_set_into_the_reserve(sdk: Sdk) -> None:
     worker.result()
 
 
+@pytest.mark.nightly
+def test_a_job_waits_for_the_full_topic_of_its_set(sdk: Sdk) -> None:
+    parents, rows = sdk.topic("parents", deliveries_max=1), sdk.topic("rows", messages_max=1)
+    for topic in parents, rows:
+        sdk.admin("queue.publish", topic=topic, data=1)
+    worker = sdk.connect(deadline_ms=3000).start("queue.run", topic=parents, concurrency=1)
+    for attempt in 1, 2:
+        parent = Job(sdk.process, event := worker.event())
+        assert event["attempt"] == attempt
+        if attempt == 2:
+            sdk.admin("queue.purge", topic=rows)
+        worker.control("resume", job=parent.id, wait_for_set={
+            "topic": rows, "submit": [{"name": parent.message_id, "count": 1}]})
+    sdk.wait_for_stats(parents, acked=1, failed=0)
+    worker.control("stop")
+    worker.result()
+
+
 def test_a_producer_does_not_use_the_reserve(sdk: Sdk) -> None:
     with full_quota(sdk) as topic:
         assert submit(sdk.connect(), {"topic": topic, "name": "import"}, [1]).error().code == "full"

@@ -26,7 +26,7 @@ class HandlerSets:
 
     def __init__(self, message_id: str):
         self.has_waited = False
-        self.lacks_space = False  # the last write to one of its own sets can fit later
+        self.lacks_space = False  # one of its own sets has met backpressure
         self._owner = message_id
         self._names: dict[tuple[str, str], None] = {}
 

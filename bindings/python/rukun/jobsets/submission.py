@@ -221,13 +221,12 @@ class Submission:
         """A job must be able to split although its backlog has used all space."""
         if self._owner is None:
             return (yield from self._request(operation, fields))
-        self._owner.lacks_space = False
-        with contextlib.suppress(errors.Full):
-            return (yield from self._request(operation, fields))
         try:
+            with contextlib.suppress(errors.Full):
+                return (yield from self._request(operation, fields))
             return (yield from self._request(operation, fields | {"use_reserve": True}))
-        except errors.Full as error:
-            self._owner.lacks_space = error.field != "use_reserve"
+        except (errors.Busy, errors.Full) as error:
+            self._owner.lacks_space |= error.field != "use_reserve"
             raise
 
     def _request(self, operation: str, fields: Fields) -> Steps[Fields]:

@@ -32,7 +32,7 @@ struct rk_set_name {
 struct rk_handler {
     const char *message_id;
     struct rk_list sets; /* that it has submitted or waited for */
-    bool lacks_space;    /* the last write to one of its own sets can fit later */
+    bool lacks_space;    /* one of its own sets has met backpressure */
 };
 
 /* Marks the handler that the calling thread runs, or none. Returns the former mark. */

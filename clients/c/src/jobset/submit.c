@@ -177,10 +177,14 @@ static bool may_use_reserve(const struct submission *u, struct rk_request *reque
                             enum rk_status status)
 {
     if (u->owner == NULL) return false;
-    u->owner->lacks_space = status == RK_EFULL && strcmp(u->err->field, "use_reserve") != 0;
-    if (status != RK_EFULL || request->use_reserve) return false;
-    request->use_reserve = true;
-    return true;
+    if (status == RK_EFULL && !request->use_reserve) {
+        request->use_reserve = true;
+        return true;
+    }
+    if ((status == RK_EBUSY || status == RK_EFULL) &&
+        strcmp(u->err->field, "use_reserve") != 0)
+        u->owner->lacks_space = true;
+    return false;
 }
 
 static enum rk_status open_set(struct submission *u)

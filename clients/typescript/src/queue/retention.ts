@@ -67,7 +67,7 @@ async function retainUnowned(core: Core, options: CallOptions): Promise<void> {
 export class HandlerSets {
   /** The job's ack then releases the sets. */
   hasWaited = false;
-  /** The last write to one of the job's own sets can fit later. */
+  /** One of the job's own sets has met backpressure. */
   lacksSpace = false;
   private readonly sets = new Map<string, SetName>();
 

@@ -42,9 +42,8 @@ def test_a_job_is_snoozed_if_not_even_one_of_its_jobs_fits(sdk):
 
 @pytest.mark.parametrize("code, details", [("full", {"field": "use_reserve"}), ("invalid", {})])
 def test_a_job_fails_if_waiting_cannot_help(sdk, code, details):
-    script = submitting(sdk, count=2)
+    script = submitting(sdk)
     script.expect("jobset.open").forward()
-    reject_twice(script, "queue.publish")
     reject_twice(script, "queue.publish", code, **details)
     script.expect("queue.nack", jobs=["parent"]).forward()
     script.stops()
