@@ -95,16 +95,18 @@ def test_a_handler_that_does_not_raise_lets_the_call_go_on(node):
 
 
 def test_a_fill_token_that_arrives_during_ctrl_c_is_released(node):
-    def grant(_):
+    def grant(fields):
+        if "fill_token" in fields:
+            return {"found": False}
         process.send_signal(signal.SIGINT)
         assert process.stdout.readline() == "handling\n"
         return {"found": False, "fill_token": "t1"}
-    node.answers["cache.get"] = grant
+    node.answers |= {"cache.get": grant, "queue.info": {}}
     process = run_script("""
-        import os, rukun, signal, time
+        import os, rukun, signal
         def handle(*_):
             print("handling", flush=True)
-            time.sleep(0.3)  # the response arrives before the call is cancelled
+            client.call("queue.info", topic="t")  # its response follows that of the read
             raise KeyboardInterrupt
         signal.signal(signal.SIGINT, handle)
         client = rukun.Client(os.environ["NODE"], deadline=60)
