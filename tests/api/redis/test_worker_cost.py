@@ -23,10 +23,12 @@ class Worker:
                                  first_unanswered=self.seq, **{"wait_ms": 9000, **source, **fields})
         return [message["id"] for message in response["messages"]]
 
-    def calls(self, command: str) -> int:
+    def calls(self, command: str, minus: str | None = None) -> int:
+        """Reads both counters at the same moment."""
         lines = [line for master in self.masters for line in master("INFO", "commandstats").split()]
-        return sum(int(line.split("=")[1].split(",")[0]) for line in lines
-                   if line.startswith(f"cmdstat_{command}:"))
+        return sum(sign * int(line.split("=")[1].split(",")[0]) for line in lines
+                   for name, sign in [(command, 1), (minus, -1)]
+                   if line.startswith(f"cmdstat_{name}:"))
 
 
 @pytest.fixture(params=[Redis, pytest.param(Cluster, marks=pytest.mark.full)])
@@ -66,7 +68,7 @@ def test_idle_polls_write_nothing(worker: Worker, fields: dict[str, str]) -> Non
     def stored() -> list[Any]:
         script = "return redis.sha1hex(redis.call('DUMP', KEYS[1]) or '')"
         # Each WAIT for replicas follows a SET of a temporary key.
-        return [worker.calls("set") - worker.calls("wait")] + [
+        return [worker.calls("set", minus="wait")] + [
             master("EVAL", script, 1, key) for master in worker.masters
             for key in sorted(master("KEYS", "q:*client*") + master("KEYS", "rukun:*consumers*"))]
 
