@@ -38,6 +38,7 @@ COMMANDS = r"""
 def populate(cluster: Cluster) -> None:
     """Adds an open set, and a running one with a result, a dead job and a job that has failed."""
     at = cluster.nodes[0].http
+    done(at, "cache.get", key="abandoned", fill_ms=60000)  # old enough for a later takeover
     done(at, "queue.configure", topic="parts", keep_ms=3600000, dead_topic="failed parts")
     done(at, "jobset.open", topic="parts", name="open")
     done(at, "jobset.open", **SET, on_complete={"topic": "summaries", "data": 1})
@@ -78,7 +79,7 @@ def operations(first: str, second: str) -> list[Operation]:
         ("queue.configure", {"topic": "parts", "retry_jitter_ms": 500}),
         ("queue.info", {"topic": "parts"}),
         ("cache.get", {"key": "slow", "fill_ms": 60000}),
-        ("cache.get", {"key": "slow", "fill_ms": 60000, "takeover_ms": 1, "wait_ms": 100}),
+        ("cache.get", {"key": "abandoned", "fill_ms": 60000, "takeover_ms": 1, "wait_ms": 100}),
         ("role.set", {"name": "r", "rules": ["jobset.* a/", "queue.finished a/", "queue.watch"]}),
         ("cluster.info", {}),
     ]
