@@ -67,7 +67,7 @@ rk_library(rk_store
 
 # cache.* over it: entries in Redis, copies at the node.
 foreach(name put add delete touch get show figures mark setting sweep rule tasks barrier release fence
-        tag_keep tag_invalidate)
+        tag_keep tag_invalidate attempt)
     rk_redis_embed(source cache_${name} caches/cache_${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()
@@ -76,6 +76,7 @@ rk_library(rk_redis_caches
         caches/caches.c caches/caches_bus.c caches/caches_clear.c caches/caches_count.c caches/caches_figures.c caches/caches_find.c caches/caches_read.c
         caches/caches_fence.c caches/caches_put.c caches/caches_reclaim.c caches/caches_tags.c
         caches/caches_rules.c caches/caches_scan.c caches/caches_script.c caches/caches_usage.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
+        caches/caches_attempt.c caches/caches_settings.c
         caches/caches_barrier.c caches/caches_eval.c caches/caches_index.c caches/key_index.c
     DEPENDS rk_redis rk_api)
 

@@ -113,6 +113,8 @@ static void call_end(struct rk_cache_call *call)
         if (call->parts[i].eval != 0) rk_redis_forget(caches->redis, call->parts[i].eval);
         if (call->parts[i].round != NULL) rk_cache_tags_abandon(&call->parts[i]);
     }
+    if (call->attempt.part.eval != 0)
+        rk_redis_forget(caches->redis, call->attempt.part.eval);
     if (call->scan != 0) rk_redis_forget(caches->redis, call->scan);
     rk_free(call->batch);
     rk_free(call->removals.items);
@@ -215,18 +217,20 @@ static enum rk_status call_fill(struct rk_cache_call *call,
                                 const struct rk_request *request)
 {
     rk_request_encode(&call->copy, request);
+    size_t size = call->copy.size;
+    rk_buf_append_slice(&call->copy,
+                        request->client); /* an invalidation resets the arena */
     enum rk_status status = rk_buf_check(&call->copy);
-    if (status == RK_OK)
-        status = rk_request_decode(&call->request, rk_buf_slice(&call->copy), &call->arena);
+    if (status != RK_OK) return status;
+    call->client = rk_slice_from(rk_buf_slice(&call->copy), size);
+    status =
+        rk_request_decode(&call->request, rk_slice_of(call->copy.data, size), &call->arena);
     if (status != RK_OK) return status;
     status = position_copy(call, &request->position);
     if (status != RK_OK) return status;
-    call->client = rk_arena_copy(&call->arena, request->client);
     /* Of searches: it is in no log, and so not in that form. */
     call->request.contains = rk_arena_copy(&call->arena, request->contains);
-    if (call->client.size != request->client.size ||
-        call->request.contains.size != request->contains.size)
-        return RK_ENOMEM;
+    if (call->request.contains.size != request->contains.size) return RK_ENOMEM;
     call->seq = request->seq;
     call->request.first_unanswered = request->first_unanswered;
     call->request.fingerprint = request->fingerprint;
@@ -406,6 +410,7 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
         }
     }
     rk_caches_bus_run(caches, now);
+    rk_caches_settings_run(caches, now);
     rk_cache_figures_run(caches, now);
     rk_cache_counting_run(caches, now);
     rk_cache_clears_run(caches, now);
@@ -464,6 +469,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
         is_whole ? rk_lru_init(&caches->lru, options->lru_bytes) : RK_ENOMEM;
     if (status == RK_OK) status = rk_cache_figures_open(caches);
     if (status == RK_OK) status = rk_cache_clears_open(caches);
+    rk_caches_settings_open(caches);
     if (status == RK_OK) status = rk_caches_bus_open(caches);
     if (status != RK_OK) {
         rk_redis_caches_free(caches);
@@ -488,6 +494,7 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     if (caches == NULL) return;
     rk_caches_index_discard(caches);
     rk_caches_bus_close(caches);
+    rk_caches_settings_close(caches);
     rk_cache_counting_end(caches);
     rk_cache_usage_fini(caches);
     rk_cache_clears_close(caches);

@@ -7,7 +7,7 @@ extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
     rk_lua_cache_mark[], rk_lua_cache_setting[], rk_lua_cache_barrier[],
     rk_lua_cache_release[], rk_lua_cache_fence[], rk_lua_cache_tag_keep[],
-    rk_lua_cache_tag_invalidate[];
+    rk_lua_cache_tag_invalidate[], rk_lua_cache_attempt[];
 
 void rk_cache_scripts_init(struct rk_redis_caches *caches)
 {
@@ -25,6 +25,8 @@ void rk_cache_scripts_init(struct rk_redis_caches *caches)
     caches->fence = RK_REDIS_SCRIPT(cache_fence);
     caches->tag_keep = RK_REDIS_SCRIPT(cache_tag_keep);
     caches->tag_invalidate = RK_REDIS_SCRIPT(cache_tag_invalidate);
+    caches->attempt = RK_REDIS_SCRIPT(cache_attempt);
+    rk_redis_script_init(&caches->attempt);
     rk_redis_script_init(&caches->tag_keep);
     rk_redis_script_init(&caches->tag_invalidate);
     rk_redis_script_init(&caches->fence);
@@ -51,7 +53,8 @@ static struct rk_redis_ask ask_of(struct rk_cache_part *part, rk_redis_done *don
         .context = part,
         .deadline_ms = call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
         .may_repeat = !is_write || call->client.size != 0 ||
-                      call->request.op == RK_OP_CACHE_TOUCH || call->clear.task_id != 0,
+                      call->request.op == RK_OP_CACHE_TOUCH || call->clear.task_id != 0 ||
+                      call->has_sent_settings,
         .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
         .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
         .reply_size = (uint32_t)part->withheld_size,

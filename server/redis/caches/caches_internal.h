@@ -7,7 +7,8 @@
  * the same in a large Redis; caches_rules.c the writing of its rules; caches_index.c the
  * node's index of keys; caches_barrier.c the check that it is current; caches_find.c the
  * search for keys; caches_figures.c numbers of caches; caches_count.c the walk over their
- * entries; caches_bus.c invalidations, ticks and settings. Nothing else includes it. */
+ * entries; caches_bus.c invalidations and ticks; caches_settings.c settings;
+ * caches_attempt.c retries of requests with many commands. Nothing else includes it. */
 #ifndef RK_REDIS_CACHES_INTERNAL_H
 #define RK_REDIS_CACHES_INTERNAL_H
 
@@ -48,6 +49,22 @@ struct rk_cache_part {
 
 typedef void rk_cache_step(struct rk_cache_part *part);
 
+struct rk_cache_number {
+    char text[24];
+};
+
+/* One attempt of a request with many commands: see caches_attempt.c. */
+struct rk_cache_attempt {
+    struct rk_cache_part part;
+    uint64_t id;
+    uint64_t until_us; /* the end of its lease, by the clock of Redis; 0: it has none */
+    uint64_t renew_ms;
+    uint32_t doubling_count; /* of the duration of its leases */
+    bool is_complete;        /* the request, by this attempt or another one */
+    uint64_t quiet_ms;       /* from then on, no other attempt can write */
+    uint64_t others_us;      /* the position of other attempts' deletions; 0: none */
+};
+
 /* Where an invalidation gets its keys. */
 enum rk_cache_key_source {
     RK_KEYS_AWAITED, /* from the index, once that is loaded and current */
@@ -62,14 +79,18 @@ struct rk_cache_clear {
     struct rk_slice after;  /* the last key from the index, in the call's arena */
     uint64_t indexed_count; /* the keys from the index */
     bool has_all_indexed;
+    bool has_page;              /* the parts are keys that have yet to be removed */
+    struct rk_slice page_until; /* the lease under which they were sent */
+    struct rk_cache_number page_until_text;
     uint64_t scan_until_ms;
     uint64_t load_until_ms;    /* replaces scan_until_ms if it waits for a load */
     uint64_t barrier_until_ms; /* after that, it may scan instead of waiting */
     uint32_t page_count;
-    uint32_t rounds_left; /* until its rule is in every slot, or in none */
-    bool is_writer;       /* in clears->writers */
-    bool is_in_round;     /* the round in flight includes its rule */
-    bool is_waiting;      /* for another call's round, or for the index */
+    uint32_t rounds_left;    /* until its rule is in every slot, or in none */
+    bool is_writer;          /* in clears->writers */
+    bool is_in_round;        /* the round in flight includes its rule */
+    bool is_waiting;         /* for another call's round, or for the index */
+    uint64_t round_until_us; /* its lease in the round in flight; 0: it needs none */
     uint64_t task_id;
     uint64_t time_us; /* at which the last rule was stored */
 };
@@ -200,6 +221,7 @@ struct rk_cache_call {
     uint32_t scan_round;
     uint64_t removed_before; /* this round */
     struct rk_cache_clear clear;
+    struct rk_cache_attempt attempt;
     struct {
         uint64_t id;               /* 0: the put is not registered as in flight */
         struct rk_slice older_put; /* the registration whose key it has fenced last */
@@ -207,8 +229,8 @@ struct rk_cache_call {
     } fenced;                      /* see caches_fence.c */
     bool has_read_maps; /* the masters have confirmed that there is no further one */
     bool is_confirmed;  /* the replicas of every master have been asked to confirm */
-    bool has_forgotten; /* cache.drop: its settings are gone, too */
-    bool has_shown;     /* cache.find: the keys are known, and what they hold is asked */
+    bool has_sent_settings;
+    bool has_shown; /* cache.find: the keys are known, and what they hold is asked */
 };
 
 /* What calls did to a cache. */
@@ -305,8 +327,9 @@ struct rk_redis_caches {
     uint64_t history; /* stays while is_verified is false, for the calls in flight */
     bool is_verified; /* Redis is known to hold this cluster's data */
     struct rk_redis_script get, put, remove, touch, add, show, mark, setting, barrier,
-        fence, release, tag_keep, tag_invalidate;
-    uint64_t last_reader; /* the latest ID of a read for a fill token, or of a fenced put */
+        fence, release, tag_keep, tag_invalidate, attempt;
+    uint64_t last_reader; /* the latest ID of a read for a fill token, a fenced put or an
+                             attempt */
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;
@@ -388,8 +411,8 @@ bool rk_cache_suffix_strip(struct rk_slice *text, struct rk_slice suffix);
  * caches->text, and its cache in caches->keys[0]. Empty for any other Redis key. */
 struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_slice text,
                                    struct rk_slice *cache, bool *is_entry);
-/* The request's id as a key that extends caches->keys[0], into caches->keys[at]. */
-void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at);
+/* caches->keys[0], followed by `kind` and the request's ID, into caches->keys[at]. */
+void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at, const char *kind);
 /* How long Redis keeps an answer, in ms; 0: the call has no id under which it could come
  * again. Its client may ask with another deadline than before, or another client for it. */
 uint64_t rk_cache_call_keep_ms(const struct rk_cache_call *call);
@@ -403,9 +426,6 @@ struct rk_slice rk_caches_message(struct rk_redis_caches *caches, struct rk_slic
 /* The same for the invalidation of a tag. */
 struct rk_slice rk_caches_tag_message(struct rk_redis_caches *caches, struct rk_slice cache,
                                       struct rk_slice tag);
-struct rk_cache_number {
-    char text[24];
-};
 /* A number in decimal, as an argument. */
 struct rk_slice rk_cache_number(struct rk_cache_number *out, uint64_t value);
 /* The time of the grant, or false: the request's token is none of this key and history. */
@@ -415,6 +435,21 @@ uint64_t rk_cache_reply_number(const struct redisReply *reply, size_t at);      
 struct rk_slice rk_cache_reply_text(const struct redisReply *reply, size_t at); /* or "" */
 /* Whether its first element is this word. */
 bool rk_cache_reply_is(const struct redisReply *reply, const char *word);
+
+/* caches_attempt.c */
+/* Precedes each step that writes. True: it has asked for a lease or failed the call, so the
+ * step must wait. The request may then turn out to be complete. */
+bool rk_cache_attempt_renew(struct rk_cache_call *call);
+bool rk_cache_attempt_may_write(const struct rk_cache_call *call);
+/* The argument with the end of its lease. */
+struct rk_slice rk_cache_attempt_until(struct rk_cache_number *out,
+                                       const struct rk_cache_call *call);
+/* The next renewal, or the deadline if that comes first. */
+uint64_t rk_cache_attempt_wake_ms(const struct rk_cache_call *call);
+/* Redis has ignored a command as late. The caller repeats its step. */
+void rk_cache_attempt_expire(struct rk_cache_call *call);
+/* Follows the last step. False: the call can report its success. */
+bool rk_cache_attempt_finish(struct rk_cache_call *call);
 
 /* caches_fence.c */
 /* The key `{tag}`, whose fencing tokens cover the hash tag of the put. Empty without a
@@ -617,13 +652,20 @@ struct rk_slice rk_caches_channel(struct rk_redis_caches *caches);
 /* Whether a change of the entry would reach this node. Overwrites caches->keys[0]. */
 bool rk_caches_hears(struct rk_redis_caches *caches, struct rk_slice cache,
                      struct rk_slice key);
+void rk_caches_publish(struct rk_redis_caches *caches, struct rk_slice message);
+
+/* caches_settings.c */
+void rk_caches_settings_open(struct rk_redis_caches *caches);
+void rk_caches_settings_close(struct rk_redis_caches *caches);
+void rk_caches_settings_run(struct rk_redis_caches *caches, uint64_t now_ms);
 uint64_t rk_caches_setting_ttl(const struct rk_redis_caches *caches, struct rk_slice cache);
 void rk_cache_configure_start(struct rk_cache_call *call);
+void rk_cache_configure_done(struct rk_cache_call *call);
 /* The name of the cache as users write it: "default" if the request has none. */
 struct rk_slice rk_cache_call_name(const struct rk_cache_call *call);
 /* The address of a master that is not known to have maxmemory-policy noeviction, or NULL.
  */
 const char *rk_caches_unverified_master(const struct rk_redis_caches *caches);
-/* cache.drop, once the entries are gone: the default life is forgotten. */
-void rk_cache_settings_forget(struct rk_cache_call *call);
+/* Stores the settings of cache.configure, or removes them for cache.drop. False: done. */
+bool rk_cache_settings_continue(struct rk_cache_call *call);
 #endif

@@ -106,7 +106,7 @@ void rk_cache_put_send(struct rk_cache_part *part)
     (void)rk_caches_key(caches, 2, cache, part->key, ":fences");
     if (rk_cache_tag_key(call).size != 0 && call->fenced.id == 0)
         (void)rk_caches_key(caches, key_count++, cache, rk_cache_tag_key(call), ":fences");
-    rk_caches_request_key(call, key_count++);
+    rk_caches_request_key(call, key_count++, ":request:");
     struct rk_slice args[RK_PUT_END] = {
         [RK_PUT_VALUE] = in.value.bytes,
         [RK_PUT_ENCODING] = word_of(in.value.encoding),

@@ -65,11 +65,16 @@ static bool rule_describe(struct rk_slice out[RK_RULE_END], struct rk_arena *are
                           struct rk_cache_call *call)
 {
     char id[24];
+    struct rk_cache_number number;
+    const struct rk_slice until = rk_cache_attempt_until(&number, call);
+    call->clear.round_until_us = call->attempt.until_us;
     (void)snprintf(id, sizeof(id), "%" PRIu64, call->clear.task_id);
     out[RK_RULE_OP] = rk_slice_of_string(rk_cache_is_sweep(call) ? "remove" : "add");
     out[RK_RULE_START] = rk_arena_copy(arena, rk_cache_clear_start(call));
     out[RK_RULE_ID] = rk_arena_copy(arena, rk_slice_of_string(id));
-    return out[RK_RULE_START].size != 0 && out[RK_RULE_ID].size != 0;
+    out[RK_RULE_UNTIL_US] = rk_arena_copy(arena, until);
+    return out[RK_RULE_START].size != 0 && out[RK_RULE_ID].size != 0 &&
+           out[RK_RULE_UNTIL_US].size == until.size;
 }
 
 static void round_send(struct rk_cache_call *sender)
@@ -82,7 +87,8 @@ static void round_send(struct rk_cache_call *sender)
     rk_arena_reset(&clears->args);
     rk_list_each_safe (link, &clears->writers) {
         struct rk_cache_call *call = writer_of(link);
-        call->clear.is_in_round = call->clear.rounds_left > 0 && arg_count < ARGS_MAX;
+        call->clear.is_in_round = call->clear.rounds_left > 0 && arg_count < ARGS_MAX &&
+                                  rk_cache_attempt_may_write(call);
         if (!call->clear.is_in_round) continue;
         call->has_done = true;
         if (!rule_describe(args + arg_count, &clears->args, call))
@@ -102,8 +108,8 @@ static void round_send(struct rk_cache_call *sender)
     }
 }
 
-/* Every script of the round has succeeded. A call that was left out starts over, because
- * only consecutive rounds make a cycle. */
+/* Every script of the round has succeeded. A call that was left out or late starts over,
+ * because only consecutive rounds make a cycle. */
 static void round_finish(struct rk_cache_call *sender)
 {
     struct rk_cache_clears *clears = &sender->caches->clears;
@@ -114,9 +120,13 @@ static void round_finish(struct rk_cache_call *sender)
         struct rk_cache_call *call = writer_of(link);
         struct rk_cache_clear *clear = &call->clear;
         if (clear->rounds_left == 0) continue;
-        clear->rounds_left = clear->is_in_round ? clear->rounds_left - 1 : rounds;
+        bool is_late = clear->is_in_round && clear->round_until_us != 0 &&
+                       sender->clear.time_us > clear->round_until_us;
+        if (is_late) rk_cache_attempt_expire(call);
+        clear->rounds_left =
+            clear->is_in_round && !is_late ? clear->rounds_left - 1 : rounds;
         if (sender->clear.time_us > clear->time_us) clear->time_us = sender->clear.time_us;
-        if (clear->rounds_left == 0) wake(call);
+        if (clear->rounds_left == 0 || is_late) wake(call);
     }
 }
 
@@ -160,11 +170,13 @@ bool rk_cache_rules_continue(struct rk_cache_call *call)
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
                            "the deadline passed before the invalidation had reached "
                            "every slot; retry with a longer one");
+    } else if (rk_cache_attempt_renew(call)) {
+        return true;
     } else if (clears->sender == NULL && first == call) {
         round_send(call);
     } else {
         if (clears->sender == NULL) wake(first);
-        rk_cache_call_sleep(call, call->deadline_ms);
+        rk_cache_call_sleep(call, rk_cache_attempt_wake_ms(call));
     }
     return true;
 }

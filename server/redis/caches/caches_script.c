@@ -59,12 +59,12 @@ struct rk_slice rk_cache_key_split(struct rk_redis_caches *caches, struct rk_sli
     return rk_buf_slice(&caches->text);
 }
 
-void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at)
+void rk_caches_request_key(const struct rk_cache_call *call, uint32_t at, const char *kind)
 {
     struct rk_buf *out = &call->caches->keys[at];
     rk_buf_reset(out);
     rk_buf_append_slice(out, rk_buf_slice(&call->caches->keys[0]));
-    rk_buf_append_string(out, ":request:");
+    rk_buf_append_string(out, kind);
     rk_redis_name_escape(out, call->client);
     rk_buf_printf(out, "/%" PRIu64, call->seq);
 }
@@ -86,8 +86,8 @@ struct rk_slice rk_cache_check_flag(const struct rk_cache_part *part)
     /* A write stores up to three keys: the entry, its fences and an idempotency record. */
     enum { KEY_COUNT = 3, KEY_OVERHEAD_SIZE = 200 };
     struct rk_slice key = rk_buf_slice(&call->caches->keys[0]);
-    const struct rk_entry_in in =
-        rk_request_entry(&call->request, (uint32_t)(part - call->parts));
+    uint32_t at = call->request.entry_count != 0 ? (uint32_t)(part - call->parts) : 0;
+    const struct rk_entry_in in = rk_request_entry(&call->request, at);
     uint64_t size = in.value.bytes.size + call->request.fence_name.size +
                     2 * part->tags.size + in.tags.count * (key.size + KEY_OVERHEAD_SIZE) +
                     call->client.size + KEY_COUNT * (key.size + KEY_OVERHEAD_SIZE);

@@ -209,7 +209,7 @@ void rk_cache_tags_invalidate(struct rk_cache_call *call)
         struct rk_slice args[RK_CHANGE_END] = {{0}};
         (void)rk_caches_key(caches, 0, rk_cache_call_cache(call), part->key,
                             RK_REDIS_TAG_SUFFIX);
-        rk_caches_request_key(call, 1);
+        rk_caches_request_key(call, 1, ":request:");
         (void)rk_cache_change_eval(part, &caches->tag_invalidate, 2, args, RK_CHANGE_END,
                                    on_invalidated);
     }

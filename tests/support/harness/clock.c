@@ -1,9 +1,11 @@
-/* Preloaded into a node: its wall clock is ahead by the seconds in RUKUN_CLOCK_FILE. */
+/* Preloaded into a node or Redis: its wall clock is ahead by the seconds in
+ * RUKUN_CLOCK_FILE. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <time.h>
 
 int clock_gettime(clockid_t id, struct timespec *now)
@@ -19,5 +21,14 @@ int clock_gettime(clockid_t id, struct timespec *now)
     }
     int status = original(id, now);
     if (id == CLOCK_REALTIME) now->tv_sec += *ahead;
+    return status;
+}
+
+int gettimeofday(struct timeval *out, void *zone)
+{
+    struct timespec now;
+    (void)zone;
+    int status = clock_gettime(CLOCK_REALTIME, &now);
+    *out = (struct timeval){.tv_sec = now.tv_sec, .tv_usec = now.tv_nsec / 1000};
     return status;
 }

@@ -1,9 +1,12 @@
 -- Removes one entry, and with it the right to fill the key.
 --
 -- KEYS: entry, fill, request, rules.
--- Answer: {'ok', version, deleted}, {'version', version}, {'full'}, {'reused'} or {'gone'}.
+-- Answer: {'ok', version, deleted}, {'version', version}, {'full'}, {'reused'}, {'gone'} or
+-- {'late'}.
 --- @include "caches/cache_shared_records.lua"
 --- @include "caches/cache_tags.lua"
+--- @include "caches/cache_lease.lua"
+if is_late(ARGV[RK_DELETE_UNTIL_US]) then return {'late'} end
 local before, too_late = recall_anywhere()
 if too_late then return {too_late} end
 if before then
