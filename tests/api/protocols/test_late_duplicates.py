@@ -3,7 +3,10 @@
 A paused node executes such a duplicate when it resumes, after the client has retried elsewhere.
 """
 
+import contextlib
+import http.client
 import itertools
+import json
 
 import pytest
 from harness.rukun_cluster import RpcError
@@ -99,3 +102,21 @@ def test_a_confirmed_invalidation_is_rejected(cluster):
         with pytest.raises(RpcError, match="gone"):
             late.call("cache.invalidate", seq=1, first_unanswered=1, **request)
         assert rpc.call("cache.get", cache="confirmed", key="k")["value"] == 1
+
+
+@pytest.mark.nightly
+def test_a_paused_node_resumes_with_an_abandoned_invalidation(fresh):
+    nodes = fresh().wait_ready()
+    leaders = {group["leader"] for group in nodes["n1"].map()["groups"]}
+    paused, other = sorted(nodes, key=lambda node: node.name in leaders)[:2]
+    request, headers = {"prefix": "user/"}, {"Idempotency-Key": "retried"}
+    with contextlib.closing(http.client.HTTPConnection(paused.http)) as abandoned:
+        abandoned.request("GET", "/readyz")
+        abandoned.getresponse().read()
+        paused.pause()
+        abandoned.request("POST", "/cache/invalidate", json.dumps(request), headers)
+        assert other.post("/cache/invalidate", request, headers=headers).status == 200
+        assert other.post("/cache/put", {"key": "user/1", "value": 1}).status == 200
+        paused.resume()
+        assert abandoned.getresponse().status in (200, 503, 504)
+    assert other.post("/cache/get", {"key": "user/1"})["found"]
