@@ -206,3 +206,21 @@ def test_stopping_with_a_pending_ack_is_no_failure(
         with running(app):
             wait_until(lambda: "stays pending" in caplog.text)
     assert (queue.info()["ready"], queue.stats()["failed"]) == (1, 0)
+
+
+def test_a_wrapped_rejection_of_its_set_is_logged_as_a_snooze(
+        endpoint: str, caplog: pytest.LogCaptureFixture) -> None:
+    with rukun.Client(endpoint, deadline=2) as client:
+        rows = client.queue(uuid.uuid4().hex)
+        rows.configure(messages_max=1)
+        rows.publish("fills the topic")
+
+        def handle(job: Any) -> None:
+            try:
+                rows.jobset(job.message_id).submit([1])
+            except rukun.Busy as error:
+                rows.purge()
+                raise RuntimeError("the import failed") from error
+
+        assert outcomes(client, handle, 1) == ["done"]
+    assert "failed and was snoozed" in caplog.text and "nacked" not in caplog.text
