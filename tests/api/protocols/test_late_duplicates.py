@@ -26,8 +26,8 @@ def entry_rows(name):
         "put": (put, ("cache.put", entry | {"value": 2}), read),
         "delete": (put, ("cache.delete", entry), read),
         "invalidate": (put, ("cache.invalidate", {"cache": name}), read),
-        "invalidate a prefix": (put, ("cache.invalidate", {"cache": name, "prefix": "user/"}), read),
-        "invalidate a tag": (put, ("cache.invalidate", {"cache": name, "tags": ["t"]}), read),
+        "invalidate prefix": (put, ("cache.invalidate", {"cache": name, "prefix": "user/"}), read),
+        "invalidate tag": (put, ("cache.invalidate", {"cache": name, "tags": ["t"]}), read),
         "drop a cache": (put, ("cache.drop", {"cache": name}), read),
     }
 

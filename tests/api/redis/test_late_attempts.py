@@ -10,7 +10,7 @@ from harness.redis_server import Cluster, Tap, wait_until
 from harness.rukun_cluster import Cluster as Nodes
 from harness.rukun_cluster import RpcError
 
-pytestmark = pytest.mark.sanitize
+pytestmark = [pytest.mark.sanitize, pytest.mark.nightly]
 HOUR_MS = 3_600_000
 ENTRY = {"cache": "c", "key": "user/1"}
 REQUEST = {"cache": "c", "client": "retries", "seq": 1, "deadline_ms": 60_000}
