@@ -113,8 +113,9 @@ func (u *submission) run(ctx context.Context, jobs []any) (JobSetInfo, error) {
 	return u.seal(ctx)
 }
 
-// store lets a job split although its backlog has used all space.
-func store[R any](u *submission, send func(useReserve bool) (R, error)) (R, error) {
+// store lets a job split although its backlog has used all space. A batch is divided if it does not
+// fit, so its rejection does not show yet that the job has to wait.
+func store[R any](u *submission, isBatch bool, send func(useReserve bool) (R, error)) (R, error) {
 	response, err := send(false)
 	if u.owner == nil {
 		return response, err
@@ -122,14 +123,14 @@ func store[R any](u *submission, send func(useReserve bool) (R, error)) (R, erro
 	if codeOf(err) == ErrFull {
 		response, err = send(true)
 	}
-	if code := codeOf(err); (code == ErrBusy || code == ErrFull) && asError(err).Field != "use_reserve" {
+	if code := codeOf(err); (code == ErrBusy || code == ErrFull) && !isBatch && asError(err).Field != "use_reserve" {
 		u.owner.lacksSpace.Store(true)
 	}
 	return response, err
 }
 
 func (u *submission) open(ctx context.Context) error {
-	info, err := store(u, func(useReserve bool) (JobSetInfo, error) {
+	info, err := store(u, false, func(useReserve bool) (JobSetInfo, error) {
 		return u.set.open(ctx, u.options, useReserve)
 	})
 	if codeOf(err) == ErrExists && u.options.SkipVerify {
@@ -203,7 +204,7 @@ func (u *submission) publish(ctx context.Context, jobs []submittedJob) error {
 			request.JobsetHashes = append(request.JobsetHashes, memberHash(job.key))
 		}
 	}
-	response, err := store(u, func(useReserve bool) (api.QueuePublishResponse, error) {
+	response, err := store(u, len(jobs) > 1, func(useReserve bool) (api.QueuePublishResponse, error) {
 		request.UseReserve = useReserve
 		return fetch[api.QueuePublishResponse](ctx, u.set.client, &request)
 	})

@@ -1,6 +1,10 @@
 #include "state/error_texts.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "state/queues/queues.h"
 
 enum { CAPTURES_MAX = 3 };
 
@@ -42,6 +46,8 @@ void rk_error_context_init(struct rk_error_context *context,
                            const struct rk_request *request)
 {
     const struct rk_message_in *follow_up = joining_follow_up(request);
+    bool is_single = request->op == RK_OP_QUEUE_PUBLISH && request->message_count == 1;
+    context->message_cost = is_single ? rk_publish_cost(request->messages) : 0;
     keep_value(&context->name, request->resource.size > 0 ? request->resource
                                : request->topic.size > 0  ? request->topic
                                : request->key.size > 0    ? request->key
@@ -139,11 +145,31 @@ static void append_quoted(struct output *out, const struct rk_error_value *value
     append(out, RK_SLICE_LITERAL("\""));
 }
 
+/* `limit` is the topic's bytes_max within the stored text. Otherwise clients would retry.
+ */
+static bool reject_oversized(struct rk_reply *reply, const struct rk_error_context *context,
+                             struct rk_slice limit)
+{
+    unsigned long long bytes_max = strtoull((const char *)limit.data, NULL, 10);
+    if (context->message_cost <= bytes_max) return false;
+    reply->status = RK_ESIZE;
+    reply->field = RK_SLICE_LITERAL("data");
+    reply->retry_after_ms = 0;
+    (void)snprintf(reply->text, sizeof(reply->text),
+                   "the message takes %lu bytes, and can never fit its topic (bytes_max is "
+                   "%llu); send less, or raise bytes_max",
+                   (unsigned long)context->message_cost, bytes_max);
+    return true;
+}
+
 void rk_error_reword(struct rk_reply *reply, const struct rk_error_context *context)
 {
     struct rk_slice captures[CAPTURES_MAX] = {0};
     const struct row *row = reply->status != RK_OK ? find_row(reply, captures) : NULL;
     if (row == NULL || row->shown == NULL) return;
+    if (strcmp(row->stored, RK_ERROR_TEXT(TOPIC_BYTES)) == 0 &&
+        reject_oversized(reply, context, captures[1]))
+        return;
     struct output out = {.size = 0};
     for (const char *at = row->shown; *at != '\0'; at++) {
         if (*at != '$') {

@@ -34,11 +34,13 @@ struct rk_error_context {
     struct rk_error_value name;  /* the lock, topic, key or name */
     struct rk_error_value value; /* of `field` */
     const char *field;           /* static */
+    uint32_t message_cost;       /* of a publish with one message; otherwise 0 */
 };
 
 void rk_error_context_init(struct rk_error_context *context,
                            const struct rk_request *request);
 
-/* Replaces reply->text if it is a stored text, and leaves any other text unchanged. */
+/* Replaces reply->text if it is a stored text, and leaves any other text unchanged.
+ * Backpressure on a message that can never fit its topic becomes RK_ESIZE. */
 void rk_error_reword(struct rk_reply *reply, const struct rk_error_context *context);
 #endif

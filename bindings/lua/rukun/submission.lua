@@ -138,7 +138,8 @@ function Submission:store(operation, fields)
         response, message, code, details = self.set.client:call(operation, fields)
         fields.use_reserve = nil
     end
-    if (code == "busy" or code == "full") and details.field ~= "use_reserve" then
+    local is_batch = #(fields.messages or {}) > 1 -- which is divided if it does not fit
+    if (code == "busy" or code == "full") and not is_batch and details.field ~= "use_reserve" then
         self.owner.lacks_space = true
     end
     return response, message, code, details

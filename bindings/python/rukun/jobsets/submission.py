@@ -218,7 +218,8 @@ class Submission:
         return self._batch[stored:]
 
     def _store(self, operation: str, fields: Fields) -> Steps[Fields]:
-        """A job must be able to split although its backlog has used all space."""
+        """A job must be able to split although its backlog has used all space. A rejected
+        batch is divided, so it does not show yet that the job has to wait."""
         if self._owner is None:
             return (yield from self._request(operation, fields))
         try:
@@ -226,7 +227,8 @@ class Submission:
                 return (yield from self._request(operation, fields))
             return (yield from self._request(operation, fields | {"use_reserve": True}))
         except (errors.Busy, errors.Full) as error:
-            self._owner.lacks_space |= error.field != "use_reserve"
+            is_batch = len(fields.get("messages", ())) > 1
+            self._owner.lacks_space |= not is_batch and error.field != "use_reserve"
             raise
 
     def _request(self, operation: str, fields: Fields) -> Steps[Fields]:

@@ -181,7 +181,8 @@ static bool may_use_reserve(const struct submission *u, struct rk_request *reque
         request->use_reserve = true;
         return true;
     }
-    if ((status == RK_EBUSY || status == RK_EFULL) &&
+    bool is_batch = request->message_count > 1; /* which is divided if it does not fit */
+    if ((status == RK_EBUSY || status == RK_EFULL) && !is_batch &&
         strcmp(u->err->field, "use_reserve") != 0)
         u->owner->lacks_space = true;
     return false;

@@ -49,6 +49,15 @@ def test_a_job_fails_if_waiting_cannot_help(sdk, code, details):
     script.stops()
 
 
+def test_a_job_fails_if_its_divided_batch_has_an_item_that_can_never_fit(sdk):
+    script = submitting(sdk, count=2)
+    script.expect("jobset.open").forward()
+    reject_twice(script, "queue.publish")
+    script.expect("queue.publish").reject("too_large")
+    script.expect("queue.nack", jobs=["parent"]).forward()
+    script.stops()
+
+
 def test_a_job_fails_if_the_set_has_another_name(sdk):
     script = submitting(sdk, is_own=False)
     script.expect("jobset.open", use_reserve=None).reject("full")
