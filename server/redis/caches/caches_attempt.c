@@ -7,8 +7,8 @@
  *
  * Each attempt therefore holds a lease, and Redis ignores its commands once that has
  * expired. No lease is granted after the record is stored, and success is reported only
- * when the leases of all other attempts have expired. A request without an ID needs none of
- * this. */
+ * when all leases have expired under which a command may still arrive. A request without an
+ * ID needs none of this, because neither it nor its commands are repeated. */
 #include "redis/caches/caches_internal.h"
 #include "redis/keys/names.h"
 
@@ -102,15 +102,20 @@ static void attempt_send(struct rk_cache_call *call, uint64_t lease_ms)
     struct rk_redis_caches *caches = call->caches;
     struct rk_cache_attempt *attempt = &call->attempt;
     struct rk_cache_number id, lease, op, count, time;
+    bool keeps_lease = lease_ms == 0 && attempt->has_lost_command;
+    bool has_freed = call->removed != 0 || call->clear.step == RK_CLEAR_DONE;
     if (attempt->id == 0) attempt->id = ++caches->last_reader;
     attempt->part.call = call;
     keys_make(call);
     struct rk_slice args[RK_ATTEMPT_END] = {
-        [RK_ATTEMPT_ID] = rk_cache_number(&id, attempt->id),
+        [RK_ATTEMPT_ID] = keeps_lease ? RK_SLICE_EMPTY : rk_cache_number(&id, attempt->id),
         [RK_ATTEMPT_LEASE_MS] = rk_cache_number(&lease, lease_ms),
         [RK_ATTEMPT_OP] = rk_cache_number(&op, call->request.op),
         [RK_ATTEMPT_COUNT] = rk_cache_number(&count, call->removed),
         [RK_ATTEMPT_TIME_US] = rk_cache_number(&time, latest_removal_us(call)),
+        [RK_ATTEMPT_HAS_FREED] = rk_slice_of("1", has_freed),
+        [RK_ATTEMPT_HAS_SETTINGS] =
+            rk_slice_of("1", call->request.op != RK_OP_CACHE_INVALIDATE),
     };
     (void)rk_cache_change_eval(&attempt->part, &caches->attempt, 3, args, RK_ATTEMPT_END,
                                on_attempt);

@@ -53,8 +53,7 @@ static struct rk_redis_ask ask_of(struct rk_cache_part *part, rk_redis_done *don
         .context = part,
         .deadline_ms = call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
         .may_repeat = !is_write || call->client.size != 0 ||
-                      call->request.op == RK_OP_CACHE_TOUCH || call->clear.task_id != 0 ||
-                      call->has_sent_settings,
+                      call->request.op == RK_OP_CACHE_TOUCH || rk_cache_is_sweep(call),
         .is_urgent = call->request.traffic == RK_TRAFFIC_LIGHT,
         .is_bulk = call->request.traffic == RK_TRAFFIC_BULK,
         .reply_size = (uint32_t)part->withheld_size,
@@ -132,6 +131,7 @@ bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result
     bool is_write = rk_op_info(call->request.op)->is_write;
     part->eval = 0;
     call->open_count--;
+    if (result->has_lost_copy) call->attempt.has_lost_command = true;
     if (result->status != RK_OK) {
         bool is_lost_read = result->status == RK_EUNKNOWN && !is_write;
         call->has_done = call->has_done || may_be_done(result);

@@ -60,8 +60,9 @@ struct rk_cache_attempt {
     uint64_t until_us; /* the end of its lease, by the clock of Redis; 0: it has none */
     uint64_t renew_ms;
     uint32_t doubling_count; /* of the duration of its leases */
+    bool has_lost_command;   /* one may still reach Redis, so its own lease must expire */
     bool is_complete;        /* the request, by this attempt or another one */
-    uint64_t quiet_ms;       /* from then on, no other attempt can write */
+    uint64_t quiet_ms;       /* from then on, no attempt can write */
     uint64_t others_us;      /* the position of other attempts' deletions; 0: none */
 };
 

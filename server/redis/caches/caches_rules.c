@@ -123,6 +123,8 @@ static void round_finish(struct rk_cache_call *sender)
         bool is_late = clear->is_in_round && clear->round_until_us != 0 &&
                        sender->clear.time_us > clear->round_until_us;
         if (is_late) rk_cache_attempt_expire(call);
+        if (clear->is_in_round && sender->attempt.has_lost_command)
+            call->attempt.has_lost_command = true;
         clear->rounds_left =
             clear->is_in_round && !is_late ? clear->rounds_left - 1 : rounds;
         if (sender->clear.time_us > clear->time_us) clear->time_us = sender->clear.time_us;
@@ -150,7 +152,12 @@ void rk_cache_rules_leave(struct rk_cache_call *call)
     if (!call->clear.is_writer) return;
     call->clear.is_writer = false;
     rk_list_remove(&call->link);
-    if (clears->sender == call) clears->sender = NULL; /* the next one repeats its round */
+    if (clears->sender == call) { /* the next one repeats its round */
+        clears->sender = NULL;
+        rk_list_each (link, &clears->writers)
+            if (writer_of(link)->clear.is_in_round)
+                writer_of(link)->attempt.has_lost_command = true;
+    }
     if (clears->sender == NULL && !rk_list_is_empty(&clears->writers))
         wake(writer_of(clears->writers.next));
 }
@@ -160,16 +167,16 @@ bool rk_cache_rules_continue(struct rk_cache_call *call)
     struct rk_cache_clears *clears = &call->caches->clears;
     RK_ASSERT(call->clear.is_writer && call->open_count == 0);
     if (clears->sender == call) round_finish(call);
-    if (call->clear.rounds_left == 0) {
-        rk_cache_rules_leave(call);
-        return false;
-    }
     struct rk_cache_call *first = writer_of(clears->writers.next);
+    /* After the deadline, a sweep may have passed entries before their rule arrived. */
     if (rk_redis_caches_now() >= call->deadline_ms) {
         call->has_done = true;
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
                            "the deadline passed before the invalidation had reached "
                            "every slot; retry with a longer one");
+    } else if (call->clear.rounds_left == 0) {
+        rk_cache_rules_leave(call);
+        return false;
     } else if (rk_cache_attempt_renew(call)) {
         return true;
     } else if (clears->sender == NULL && first == call) {

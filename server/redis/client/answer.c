@@ -57,7 +57,8 @@ static void finish_reply(struct rk_redis *redis, struct rk_redis_call *call,
                                      .reply = reply,
                                      .text = "",
                                      .replicas = replicas,
-                                     .required_replicas = call->required_replicas};
+                                     .required_replicas = call->required_replicas,
+                                     .has_lost_copy = call->is_open};
     finish(redis, call, &result);
 }
 

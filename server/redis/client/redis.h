@@ -134,6 +134,7 @@ struct rk_redis_result {
      * -1: not asked for, or the answer to WAIT never came. */
     int32_t replicas;
     uint32_t required_replicas; /* that had to confirm the write */
+    bool has_lost_copy; /* it was repeated, and an earlier copy may still reach Redis */
 };
 
 /* Whether Redis has executed the command, but a failover could still undo it. */

@@ -1,6 +1,7 @@
 """Commands of an attempt that reach Redis after a retry has succeeded do not undo later writes."""
 
 import contextlib
+import itertools
 import threading
 import time
 
@@ -39,7 +40,7 @@ def world(redis):
     """Node n1 reaches Redis through the tap."""
     with Tap(redis) as tap, Nodes(2, ["--engine", "redis"], start=False) as nodes:
         nodes["n1"].extra = ["--redis-url", tap.url()]
-        nodes["n2"].extra = ["--redis-url", redis.url()]
+        nodes["n2"].extra = ["--redis-url", redis.url(query="check-ms=100")]
         nodes.start()
         with nodes.wait_ready()["n1"].connect(timeout=90) as slow, \
                 nodes["n2"].connect(timeout=90) as rpc:
@@ -138,22 +139,55 @@ def test_a_master_whose_clock_is_ahead_accepts_the_commands(tmp_path, other_key_
             assert not [key for key in keys if rpc.call("cache.get", cache="c", key=key)["found"]]
 
 
-@pytest.mark.parametrize("fields", [{}, {"first_unanswered": 1, "prefix": "user/2"}],
-                         ids=["frees memory", "confirms its responses"])
-def test_a_full_redis_keeps_the_record(redis, world, fields):
+@pytest.mark.parametrize("fields, is_accepted", [
+    ({}, True), ({"tags": ["t"]}, True), ({"prefix": "user/2", "first_unanswered": 1}, True),
+    ({"prefix": "user/2"}, False)])
+def test_a_full_redis_keeps_the_record_or_rejects_the_request(redis, world, fields, is_accepted):
     rpc = world[2]
 
-    def put():
+    def outcome(method, **request):
         try:
-            rpc.call("cache.put", cache="c", key="user/2", value="new")
+            rpc.call(method, **request)
         except RpcError as error:
-            return str(error)
-        return "stored"
+            return error.code
+        return "ok"
 
+    def put():
+        return outcome("cache.put", cache="c", key="user/2", value="new", tags=["t"])
+
+    rpc.call("cache.put", **ENTRY, value="old", tags=["t"])
     redis("CONFIG", "SET", "maxmemory", 1)
-    wait_until(lambda: put().startswith("full"))
-    rpc.call("cache.invalidate", **REQUEST, **fields)
+    # The node has noticed once it rejects a record for a key that does not exist.
+    numbers = itertools.count(1)
+    wait_until(lambda: outcome("cache.delete", key="missing", client="probe",
+                               seq=next(numbers)) == "full")
+    assert outcome("cache.invalidate", **REQUEST, **fields) == ("ok" if is_accepted else "full")
     redis("CONFIG", "SET", "maxmemory", 0)
-    wait_until(lambda: put() == "stored")
+    wait_until(lambda: put() == "ok")
     rpc.call("cache.invalidate", **REQUEST, **fields)
-    assert rpc.call("cache.get", cache="c", key="user/2")["found"]
+    assert rpc.call("cache.get", cache="c", key="user/2")["found"] == is_accepted
+
+
+@pytest.mark.parametrize("method, fields, text", [
+    ("cache.invalidate", {}, DELETE), ("cache.configure", {"ttl_ms": 1234567}, b"1234567")])
+def test_the_lost_copy_of_a_repeated_command_has_no_effect(redis, world, method, fields, text):
+    tap, slow, rpc = world
+    slow.call(method, cache="c", **{name: HOUR_MS for name in fields})  # loads the script
+    lost = []
+
+    def lose(data):
+        if text in data and not lost:
+            lost.append(data)
+            raise ConnectionResetError
+
+    rpc.call("cache.put", **ENTRY, value="old")
+    tap.before = lose
+    slow.call(method, **REQUEST, **fields)
+    rpc.call("cache.configure", cache="c", ttl_ms=2 * HOUR_MS)
+    rpc.call("cache.put", **ENTRY, value="new")
+    with redis.connect() as connection:
+        connection.socket.sendall(lost[0] + b"ECHO end\r\n")
+        while connection.read() != "end":
+            pass
+    assert rpc.call("cache.get", **ENTRY).get("value") == "new"
+    assert redis("HGET", "cache:settings", "c") == str(2 * HOUR_MS)

@@ -147,6 +147,33 @@ def test_the_task_of_a_failed_clear_is_swept_soon() -> None:
         redis.wait_swept()
 
 
+def test_a_failed_clear_does_not_start_the_sweep_of_a_slower_one() -> None:
+    """That sweep would pass entries before the slower request's rule, and then remove the rule."""
+    with large(Redis()) as redis, redis.nodes["n1"].connect() as rpc:
+        redis.store("SET", "rukun:{0}:cleared", "not a hash")
+        due_times = []
+        for deadline_ms in 600_000, 2000:
+            redis.masters[0]("CLIENT", "PAUSE", 3100 if deadline_ms > 2000 else 1100)
+            with pytest.raises(RpcError):
+                rpc.call("cache.invalidate", cache="c", deadline_ms=deadline_ms)
+            task = redis.store("EVAL", "return {cmsgpack.unpack(redis.call('HVALS', KEYS[1])[1])}",
+                               1, TASKS)
+            due_times.append((int(task[0]), int(task[1])))
+        (first_id, first_due_us), (second_id, second_due_us) = due_times
+        assert second_id > first_id and second_due_us == first_due_us
+
+
+def test_a_small_cluster_does_not_delete_a_large_cache_key_by_key() -> None:
+    store = Cluster(replicas=0, layout=Cluster.even_layout(2))
+    with large(store, key_count=0) as redis, redis.nodes["n1"].connect(timeout=120) as rpc:
+        keys = [str(number) for number in range(40_000)]
+        for first in range(0, len(keys), 1000):
+            rpc.call("cache.put", cache="c",
+                     entries=[{"key": key, "value": 1} for key in keys[first:first + 1000]])
+        assert 16384 <= redis.clear(rpc, cache="c")["count"] < 20_000
+        assert not found(rpc, keys[::100])
+
+
 def test_a_second_clear_removes_what_was_put_after_the_first() -> None:
     with large(Redis()) as redis, redis.nodes["n1"].connect() as rpc:
         for method in "cache.invalidate", "cache.drop":

@@ -148,7 +148,7 @@ def test_scripts_of_caches_wait_or_are_whole(move):
     calls = {
         "put": put,
         "add": ([names[0], names[1], names[3]], [*change, 1, 1, 0, "", ""]),
-        "delete": ([names[0], names[1], names[3]], [*change, ""]),
+        "delete": ([names[0], names[1], names[3]], [*change, "", ""]),
         "import": ([names[0], names[2], "cache:{k}:none"], ["entry", "v", "json", 5, 0, 0, ""]),
     }
 

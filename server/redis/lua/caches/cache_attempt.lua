@@ -1,8 +1,8 @@
 -- Grants a lease to one attempt of a request, or completes the request: see caches_attempt.c.
 --
 -- KEYS: the name under which the cache has its records, the leases, request, rules.
--- The response is {'lease', its end}, a refusal of `recall`, or {'done', count, time, wait_ms,
--- is_repeat}. Other attempts can write for another wait_ms.
+-- The response is {'lease', its end}, {'full'}, a refusal of `recall`, or {'done', count, time,
+-- wait_ms, is_repeat}. The remaining leases last for another wait_ms.
 --- @include "caches/cache_shared_records.lua"
 local known, refusal = recall_anywhere()
 local leases, id, lease_ms = KEYS[2], ARGV[RK_ATTEMPT_ID], tonumber(ARGV[RK_ATTEMPT_LEASE_MS])
@@ -21,8 +21,13 @@ local record = known or format('%s %s %s', ARGV[RK_ATTEMPT_OP], ARGV[RK_ATTEMPT_
     text(math.max(now_us, ARGV[RK_ATTEMPT_TIME_US] + 0)))
 local operation, count, time_us = record:match('^(%d+) (%d+) (%d+)$')
 if operation ~= ARGV[RK_ATTEMPT_OP] then return {'reused'} end
--- These requests are never rejected for memory. A deleted entry makes room for the record.
-if not known and (place_record() or count ~= '0') then remember_in_place(record) end
+if not known then
+    -- Deleted entries make room for the record, and settings change until Redis is overdrawn.
+    local has_room = place_record() or ARGV[RK_ATTEMPT_HAS_FREED] == '1' or
+        ARGV[RK_ATTEMPT_HAS_SETTINGS] == '1' and not lacks_headroom(must_check, OVERDRAWN_SHARE)
+    if not has_room then return {'full'} end
+    remember_in_place(record)
+end
 
 local quiet_us = now_us
 for _, until_us in ipairs(call('HVALS', leases)) do quiet_us = math.max(quiet_us, until_us + 1) end

@@ -1,8 +1,8 @@
--- The idempotency records of a delete or touch in a nearly full Redis.
+-- The idempotency records of a delete, touch or invalidation in a nearly full Redis.
 --
 -- A record beside the entry stays until its client writes the same key again, so requests for many
 -- keys would fill Redis. A client that confirms its responses gets its records in the slot instead,
--- where its next request deletes them. These two operations then need not be rejected.
+-- where its next request deletes them. These operations then need not be rejected.
 --
 -- One request can have several keys in a slot, so a hash of the key is the fraction of its seq.
 --- @include "caches/cache_records.lua"

@@ -1,20 +1,20 @@
 -- Invalidates one tag.
 --
 -- KEYS: tag, request, rules. Answer: {'ok', time}, {'full'}, {'reused'} or {'gone'}.
---- @include "caches/cache_records.lua"
+--- @include "caches/cache_shared_records.lua"
 --- @include "caches/cache_tags.lua"
-local before, too_late = recall()
+local before, too_late = recall_anywhere()
 if too_late then return {too_late} end
 if before then return {'ok', tonumber(before)} end
 local tag = redis.call('HMGET', KEYS[1], 'generation', 'invalidated')
--- A tag with entries is never rejected. Without a record, a retry only invalidates it again.
-local is_full = lacks_headroom(must_check, RECORDS_SHARE)
-if is_full and not tag[1] and not tag[2] then return {'full'} end
+-- A tag with entries is never rejected, because they make room for the record.
+local has_room = place_record() and (tag[2] or not lacks_headroom(must_check, RECORDS_SHARE))
+if not tag[1] and not has_room then return {'full'} end
 
 local text = string.format('%.0f', math.max(now_us, tag[1] or 0, tag[2] or 0))
 redis.call('HDEL', KEYS[1], 'generation') -- a full Redis checks only the first write
 redis.call('HSET', KEYS[1], 'invalidated', text)
 redis.call('PEXPIRE', KEYS[1], INVALIDATION_MS)
-if not is_full then remember(text) end
+remember_in_place(text)
 notify(ARGV[RK_CHANGE_CHANNEL], ARGV[RK_CHANGE_MESSAGE] .. text .. '}')
 return {'ok', tonumber(text)}

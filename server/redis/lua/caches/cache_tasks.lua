@@ -31,11 +31,15 @@ local function save(id, due_us)
 end
 
 local stored = redis.call('HGET', KEYS[1], start)
-local held_id, id = stored and cmsgpack.unpack(stored) + 0 or 0, ARGV[RK_CLEAR_ID] + 0
+local id, held_id, held_due_us = ARGV[RK_CLEAR_ID] + 0, 0, 0
+if stored then held_id, held_due_us = cmsgpack.unpack(stored) end
+held_id = held_id + 0
 if operation == 'begin' then
     if not stored and redis.call('HLEN', KEYS[1]) >= ARGV[RK_CLEAR_TASKS_MAX] + 0 then return {0} end
     id = math.max(now_us, held_id + 1)
-    save(id, now_us + (ARGV[RK_CLEAR_LEFT_MS] + MARGIN_MS) * 1000)
+    -- The request of the replaced task may still write its rules. An earlier sweep would pass
+    -- entries that they do not cover yet, and then remove them.
+    save(id, math.max(held_due_us + 0, now_us + (ARGV[RK_CLEAR_LEFT_MS] + MARGIN_MS) * 1000))
 elseif operation == 'ready' then
     if held_id <= id then save(id, 0) end
     announce(ARGV[RK_CLEAR_CACHE], ARGV[RK_CLEAR_PREFIX])
