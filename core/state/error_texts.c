@@ -42,12 +42,22 @@ static const struct rk_message_in *joining_follow_up(const struct rk_request *re
     return found;
 }
 
+static uint32_t largest_cost(const struct rk_request *request)
+{
+    uint32_t largest = 0;
+    for (uint32_t i = 0; request->op == RK_OP_QUEUE_PUBLISH && i < request->message_count;
+         i++) {
+        uint32_t cost = rk_publish_cost(&request->messages[i]);
+        if (cost > largest) largest = cost;
+    }
+    return largest;
+}
+
 void rk_error_context_init(struct rk_error_context *context,
                            const struct rk_request *request)
 {
     const struct rk_message_in *follow_up = joining_follow_up(request);
-    bool is_single = request->op == RK_OP_QUEUE_PUBLISH && request->message_count == 1;
-    context->message_cost = is_single ? rk_publish_cost(request->messages) : 0;
+    context->message_cost = largest_cost(request);
     keep_value(&context->name, request->resource.size > 0 ? request->resource
                                : request->topic.size > 0  ? request->topic
                                : request->key.size > 0    ? request->key
@@ -156,7 +166,7 @@ static bool reject_oversized(struct rk_reply *reply, const struct rk_error_conte
     reply->field = RK_SLICE_LITERAL("data");
     reply->retry_after_ms = 0;
     (void)snprintf(reply->text, sizeof(reply->text),
-                   "the message takes %lu bytes, and can never fit its topic (bytes_max is "
+                   "a message takes %lu bytes, and can never fit its topic (bytes_max is "
                    "%llu); send less, or raise bytes_max",
                    (unsigned long)context->message_cost, bytes_max);
     return true;

@@ -34,7 +34,7 @@ struct rk_error_context {
     struct rk_error_value name;  /* the lock, topic, key or name */
     struct rk_error_value value; /* of `field` */
     const char *field;           /* static */
-    uint32_t message_cost;       /* of a publish with one message; otherwise 0 */
+    uint32_t message_cost;       /* of the largest message of a publish, or 0 */
 };
 
 void rk_error_context_init(struct rk_error_context *context,

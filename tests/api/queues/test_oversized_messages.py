@@ -24,6 +24,12 @@ def test_it_is_rejected_for_good(cluster, form, held_count):
     assert publish(10_000).status == (429 if held_count else 200)
 
 
+def test_it_rejects_its_batch(cluster):
+    node, messages = cluster["n1"], [{"data": 1}, {"data": "x" * 20_000}, {"data": 2}]
+    assert node.post("/queue/configure", {"topic": "mixed", "bytes_max": 10_000}).status == 200
+    assert node.post("/queue/publish", {"topic": "mixed", "messages": messages}).status == 413
+
+
 def test_a_batch_may_still_fit_in_parts(cluster):
     node, messages = cluster["n1"], [{"data": "x" * 6000}] * 2
     assert node.post("/queue/configure", {"topic": "batch", "bytes_max": 10_000}).status == 200
