@@ -103,7 +103,8 @@ static void attempt_send(struct rk_cache_call *call, uint64_t lease_ms)
     struct rk_cache_attempt *attempt = &call->attempt;
     struct rk_cache_number id, lease, op, count, time;
     bool keeps_lease = lease_ms == 0 && attempt->has_lost_command;
-    bool has_freed = call->removed != 0 || call->clear.step == RK_CLEAR_DONE;
+    bool frees =
+        call->removed != 0 || call->clear.has_page || call->clear.step >= RK_CLEAR_RULES;
     if (attempt->id == 0) attempt->id = ++caches->last_reader;
     attempt->part.call = call;
     keys_make(call);
@@ -113,7 +114,7 @@ static void attempt_send(struct rk_cache_call *call, uint64_t lease_ms)
         [RK_ATTEMPT_OP] = rk_cache_number(&op, call->request.op),
         [RK_ATTEMPT_COUNT] = rk_cache_number(&count, call->removed),
         [RK_ATTEMPT_TIME_US] = rk_cache_number(&time, latest_removal_us(call)),
-        [RK_ATTEMPT_HAS_FREED] = rk_slice_of("1", has_freed),
+        [RK_ATTEMPT_FREES] = rk_slice_of("1", frees),
         [RK_ATTEMPT_HAS_SETTINGS] =
             rk_slice_of("1", call->request.op != RK_OP_CACHE_INVALIDATE),
     };

@@ -161,6 +161,8 @@ def test_a_full_redis_keeps_the_record_or_rejects_the_request(redis, world, fiel
     numbers = itertools.count(1)
     wait_until(lambda: outcome("cache.delete", key="missing", client="probe",
                                seq=next(numbers)) == "full")
+    assert outcome("cache.configure", **REQUEST | {"seq": 2}, ttl_ms=1234567) == "full"
+    assert redis("HGET", "cache:settings", "c") == str(HOUR_MS)
     assert outcome("cache.invalidate", **REQUEST, **fields) == ("ok" if is_accepted else "full")
     redis("CONFIG", "SET", "maxmemory", 0)
     wait_until(lambda: put() == "ok")

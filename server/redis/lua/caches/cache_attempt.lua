@@ -10,6 +10,11 @@ if refusal then return {refusal} end
 -- A full Redis checks only the first write. An attempt that renews may have a rule in flight.
 call('HDEL', leases, lease_ms == 0 and id or '')
 
+-- Deleted entries make room for the record, and settings change until Redis is overdrawn.
+local has_room = known or place_record() or ARGV[RK_ATTEMPT_FREES] == '1' or
+    ARGV[RK_ATTEMPT_HAS_SETTINGS] == '1' and not lacks_headroom(must_check, OVERDRAWN_SHARE)
+if not has_room then return {'full'} end
+
 if lease_ms > 0 and not known then
     local until_us = now_us + lease_ms * 1000
     call('HSET', leases, id, text(until_us))
@@ -21,13 +26,7 @@ local record = known or format('%s %s %s', ARGV[RK_ATTEMPT_OP], ARGV[RK_ATTEMPT_
     text(math.max(now_us, ARGV[RK_ATTEMPT_TIME_US] + 0)))
 local operation, count, time_us = record:match('^(%d+) (%d+) (%d+)$')
 if operation ~= ARGV[RK_ATTEMPT_OP] then return {'reused'} end
-if not known then
-    -- Deleted entries make room for the record, and settings change until Redis is overdrawn.
-    local has_room = place_record() or ARGV[RK_ATTEMPT_HAS_FREED] == '1' or
-        ARGV[RK_ATTEMPT_HAS_SETTINGS] == '1' and not lacks_headroom(must_check, OVERDRAWN_SHARE)
-    if not has_room then return {'full'} end
-    remember_in_place(record)
-end
+if not known then remember_in_place(record) end
 
 local quiet_us = now_us
 for _, until_us in ipairs(call('HVALS', leases)) do quiet_us = math.max(quiet_us, until_us + 1) end
