@@ -3,7 +3,6 @@ pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 
 rk_library(rk_state
     SOURCES
-        error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
         kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
         kernel/calendar.c kernel/digest.c kernel/owners.c kernel/relocate.c kernel/spans.c
@@ -46,6 +45,7 @@ rk_library(rk_state
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
         locks/locks_relocate.c locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
+        machine/error_texts.c
         machine/flat_growth.c machine/growth.c machine/memories.c machine/retire.c
     DEPENDS rk_base rk_policy rk_api)
 target_link_libraries(rk_state PRIVATE PkgConfig::LIBCRYPTO)
