@@ -165,7 +165,7 @@ def test_a_message_that_does_not_fit_does_not_block_smaller_ones(cluster):
                    missed="all")["next_at"]
     wait_fired(node, small, 3)
     assert [line(node, name)["fired"] for name in large] == [0, 0]
-    assert f'topic "{topic}" is full' in node.post("/schedule/run", {"name": large[0]})["detail"]
+    assert "can never fit its topic" in node.post("/schedule/run", {"name": large[0]})["detail"]
     ok(node, "/schedule/delete", name=small)
     assert_each_once(times_of(drain(node, topic)), first, 100)
     ok(node, "/queue/configure", topic=topic, bytes_max=0)
