@@ -130,6 +130,24 @@ def test_a_full_cache_keeps_a_new_large_value(url: str) -> None:
         assert cache.set(key, LARGE * 4) and cache.get(key) == LARGE * 4
 
 
+@pytest.mark.parametrize("victims, is_stored", [(range(10), True), ([0] * 10, False)])
+def test_a_write_goes_on_while_each_chunk_is_evicted_only_once(
+        url: str, victims: Any, is_stored: bool) -> None:
+    """In a full cache, each chunk that is written again can evict another one."""
+    cache = cachelib(url, max_value_bytes=8 << 20)
+    put_many, chunks, remaining = cache._cache.put_many, [], list(victims)
+
+    def evicting(given: Any, **options: Any) -> None:
+        put_many(given, **options)
+        chunks.extend(given)
+        if remaining:
+            cache._cache.delete(chunks[remaining.pop(0)])
+
+    cache._cache.put_many = evicting
+    assert cache.set("chart", LARGE * 3) is is_stored
+    assert cache.get("chart") == (LARGE * 3 if is_stored else None)
+
+
 def test_timeouts_cover_the_chunks_and_keys_hides_them(url: str) -> None:
     cache = django(url, max_value_bytes=8 << 20)
     keys = ["chart", "x" * 600]

@@ -35,7 +35,7 @@ _HEAD = b"N.\0rukun-chunks-1\0"
 _ID_BYTES = 16
 _CHUNKS_MAX = VALUE_BYTES_MAX // CHUNK_BYTES
 _CHUNKS_PER_READ = 32
-#: How often missing chunks are written again, and how often a read follows a replaced head.
+#: How often a write finds rewritten chunks missing, and how often a read follows a replaced head.
 _ROUNDS_MAX = 4
 _CHUNK_NAME = re.compile(r"\x1fchunk/[0-9a-f]{32}/\d+\Z")
 _STEM_BYTES_MAX = 464
@@ -204,19 +204,24 @@ class Store:
     def _write_chunks(self, name: str, value: bytes, ttl: float | None,
                       publish: _Publish) -> _Replaced | None:
         """A full cache first evicts new entries that nobody has read, such as the earlier chunks of
-        this value. Reading them back protects them, and so does writing them again."""
+        this value. Reading them back protects them, and so does writing them again. That can evict
+        another one, which is still progress unless it had been written again too."""
         parts = [value[at:at + CHUNK_BYTES] for at in range(0, len(value), CHUNK_BYTES)]
         head = _HEAD + os.urandom(_ID_BYTES) + len(parts).to_bytes(4, "big")
         missing = chunks = dict(zip(_chunks_of(name, head), parts))
         replaced = None
+        rewritten: set[str] = set()
+        setback_count = 0
         try:
-            for _ in range(_ROUNDS_MAX):
+            while setback_count < _ROUNDS_MAX:
                 self.cache.put_many(missing, ttl=ttl)
                 missing = {chunk: chunks[chunk] for chunk, found in
                            self._read_chunks(list(chunks), True) if found is None}
                 if not missing:
                     replaced = publish(head)
                     return replaced
+                setback_count += not rewritten.isdisjoint(missing)
+                rewritten.update(missing)
             raise _Dropped(f"it has {len(value)} bytes, and the cache evicts its chunks")
         finally:
             if replaced is None:
