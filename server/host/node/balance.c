@@ -46,7 +46,7 @@ static bool lacks_store(const struct rk_node *node, const struct rk_member *memb
 {
     return member->is_store_unusable &&
            (member != node->self ||
-            rk_loop_now(node->loop) - node->store_usable_ms >= STORE_PATIENCE_MS);
+            rk_loop_now(node->loop) - node->store_patience_ms >= STORE_PATIENCE_MS);
 }
 
 static bool may_keep(const struct rk_node_group *group, const struct rk_member *member)

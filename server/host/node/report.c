@@ -50,6 +50,25 @@ uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
            (uint64_t)own->impairment << IMPAIRMENT_SHIFT;
 }
 
+static bool is_store_usable_anywhere(const struct rk_node *node)
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (!member->is_store_unusable && rk_member_is_up(node, member)) return true;
+    }
+    return false;
+}
+
+/* After an outage that all have shared, this node gets its time to reconnect. A new leader
+ * could not tell whether a restarted store has lost locks, and would pause all grants. */
+static void store_report_receive(struct rk_node *node, struct rk_member *from,
+                                 bool is_unusable)
+{
+    if (from->is_store_unusable && !is_unusable && !is_store_usable_anywhere(node))
+        node->store_patience_ms = rk_loop_now(node->loop);
+    from->is_store_unusable = is_unusable;
+}
+
 void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags)
 {
     struct rk_condition *condition = &from->condition;
@@ -57,7 +76,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     from->is_damaged = (flags & FLAG_DAMAGED) != 0;
     from->is_outdated = (flags & FLAG_OUTDATED) != 0;
     from->is_tls_unusable = (flags & FLAG_TLS_UNUSABLE) != 0;
-    from->is_store_unusable = (flags & FLAG_STORE_UNUSABLE) != 0;
+    store_report_receive(node, from, (flags & FLAG_STORE_UNUSABLE) != 0);
     from->declines_snapshots = (flags & FLAG_DECLINES_SNAPSHOTS) != 0;
     condition->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
     condition->is_paused = (flags & FLAG_PAUSED) != 0;
@@ -122,7 +141,7 @@ void rk_node_set_tls_unusable(struct rk_node *node, bool is_unusable)
 
 void rk_node_set_store_unusable(struct rk_node *node, bool is_unusable)
 {
-    if (!node->self->is_store_unusable) node->store_usable_ms = rk_loop_now(node->loop);
+    if (!node->self->is_store_unusable) node->store_patience_ms = rk_loop_now(node->loop);
     node->self->is_store_unusable = is_unusable;
 }
 

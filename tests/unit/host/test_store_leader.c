@@ -60,6 +60,34 @@ static void test_an_outage_of_the_store_changes_no_leader(void **state)
     }
 }
 
+/* Each node reconnects after its own backoff. */
+static void test_the_leader_may_be_the_last_to_see_the_store_return(void **state)
+{
+    (void)state;
+    for (uint32_t offset = 0; offset < 3; offset++)
+        set_unusable(offset, true);
+    cluster_run(cluster, 30000);
+    for (uint32_t offset = 3; offset-- > 0;) {
+        set_unusable(offset, false);
+        cluster_run(cluster, 3000);
+        assert_int_equal(cluster_leader(cluster, 0), leader);
+    }
+}
+
+static void test_a_leader_that_stays_without_the_store_hands_over(void **state)
+{
+    (void)state;
+    for (uint32_t offset = 0; offset < 3; offset++)
+        set_unusable(offset, true);
+    cluster_run(cluster, 30000);
+    set_unusable(2, false);
+    for (int i = 0; i < 6; i++) { /* a member whose connection flaps does not delay it */
+        cluster_run(cluster, 2000);
+        set_unusable(1, i % 2 != 0);
+    }
+    assert_int_not_equal(cluster_leader(cluster, 0), leader);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -67,6 +95,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_the_only_node_with_the_store_takes_over_and_stays),
         TEST(test_an_outage_of_the_store_changes_no_leader),
+        TEST(test_the_leader_may_be_the_last_to_see_the_store_return),
+        TEST(test_a_leader_that_stays_without_the_store_hands_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
