@@ -70,6 +70,7 @@ SCRIPTS = {
     connection.close()
     """,
     "parts": """
+    cache.get(name)  # A client sends batches only once it has connected.
     for good_calls, wanted in enumerate(["not_done", "unknown"]):
         assert wanted == outcome(rukun._rukun, "call_start", good_calls,
                                  lambda: cache.set_many(dict.fromkeys(range(1001), 1)))
