@@ -3,6 +3,7 @@
 #include "stalls.h"
 
 #include "base/assert.h"
+#include "base/slot.h"
 #include "host/driver/host_internal.h"
 #include "state/figures.h"
 
@@ -76,6 +77,8 @@ static void take_job(struct sim_holder *holder)
         .data = {.bytes = RK_SLICE_LITERAL("job"), .encoding = RK_ENCODING_RAW}};
     rk_request_init(&request, RK_OP_QUEUE_PUBLISH);
     request.topic = rk_slice_of_string(holder->name);
+    holder->group =
+        rk_host_group_of(holder->sim->nodes[0].host, rk_slot_of_name(request.topic));
     request.messages = &message;
     request.message_count = 1;
     ask(holder, &request);

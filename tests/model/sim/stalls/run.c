@@ -38,7 +38,7 @@ struct writer {
 struct leadership {
     const struct sim_node *node;
     uint64_t term;
-    uint32_t reelection_count; /* of a leader that succeeded itself */
+    uint32_t reelection_count; /* how often the faulty node has succeeded itself */
 };
 
 struct run {
@@ -287,27 +287,24 @@ static void transfer_to_stalled(struct run *run)
 
 /* --- the run ------------------------------------------------------------------------- */
 
-/* Each election restarts the leases. A slow link can make a leader step down, and let it
- * win again before another node campaigns. Its recurrence is a known issue of the manual.
- */
-static bool has_recurring_reelections(struct run *run)
+static void leadership_observe(struct run *run, uint32_t group)
 {
-    struct sim *sim = run->sim;
-    bool has_any = false;
-    for (uint32_t group = 0; group <= sim->config.groups; group++) {
-        struct leadership *last = &run->leaderships[group];
-        const struct sim_node *node = leader_of(sim, group);
-        if (sim_node_is_up(node) && rk_host_leads(node->host, group)) {
-            uint64_t term = rk_host_term(node->host, group);
-            if (term > last->term) {
-                last->reelection_count += node == last->node;
-                last->node = node;
-                last->term = term;
-            }
-        }
-        has_any = has_any || last->reelection_count > 1;
-    }
-    return has_any && run->fault == SLOW_LINK;
+    struct leadership *last = &run->leaderships[group];
+    const struct sim_node *node = leader_of(run->sim, group);
+    if (!sim_node_is_up(node) || !rk_host_leads(node->host, group)) return;
+    uint64_t term = rk_host_term(node->host, group);
+    if (term <= last->term) return;
+    last->reelection_count += node == last->node && node->at == run->at;
+    last->node = node;
+    last->term = term;
+}
+
+/* A slow link can make a leader step down, and win again before another node campaigns.
+ * Each election restarts the leases of its group: see docs/concepts/known-issues.md. */
+static bool must_expire(const struct run *run, const struct sim_holder *holder)
+{
+    return run->scope == ONE && (run->fault != SLOW_LINK ||
+                                 run->leaderships[holder->group].reelection_count < 2);
 }
 
 static void step(struct run *run)
@@ -322,14 +319,14 @@ static void step(struct run *run)
     }
     for (uint32_t group = 0; group <= sim->config.groups; group++) {
         uint64_t waited_us = sim->now_us - run->writers[group].written_us;
+        leadership_observe(run, group);
         if (sim->now_us % WRITE_US < STEP_US) write_to(run, group);
         if (waited_us > run->service_limit_us)
             sim_fail(sim, "%s on all nodes stop group %u for %" PRIu64 " ms",
                      fault_names[run->fault], group, waited_us / 1000);
     }
-    bool must_expire = run->scope == ONE && !has_recurring_reelections(run);
     for (uint32_t i = 0; i < SIM_HOLDERS; i++)
-        sim_holder_step(&run->holders[i], must_expire);
+        sim_holder_step(&run->holders[i], must_expire(run, &run->holders[i]));
     sim_run_until(sim, sim->now_us + STEP_US);
 }
 

@@ -33,6 +33,7 @@ struct sim_holder {
     uint64_t renewed_us; /* when a renewal was last acknowledged */
     uint64_t next_us;    /* of its next attempt */
     uint32_t at;         /* the node of its last attempt */
+    uint32_t group;      /* whose leader runs its timer */
     bool is_done;        /* the last request of its setup has succeeded */
     bool has_expired;
     bool awaits_responses; /* it sends no renewal while one is in flight */
