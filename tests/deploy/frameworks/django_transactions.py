@@ -77,7 +77,10 @@ def until(condition: Callable[[], object]) -> None:
 
 
 def run_all() -> None:
-    until(lambda: burst() or not (queue.info()["ready"] + queue.info()["delayed"]))
+    def is_drained() -> bool:
+        info = queue.info()  # Between two reads, a task could go from delayed to ready.
+        return not (info["ready"] or info["delayed"])
+    until(lambda: burst() or is_drained())
 
 
 def exists(result: Any) -> bool:
