@@ -60,12 +60,16 @@ static bool is_store_usable_anywhere(const struct rk_node *node)
 }
 
 /* After an outage that all have shared, this node gets its time to reconnect. A new leader
- * could not tell whether a restarted store has lost locks, and would pause all grants. */
+ * could not tell whether a restarted store has lost locks, and would pause all grants. It
+ * gets that time only once, or recurring outages would keep a leader that stays cut off. */
 static void store_report_receive(struct rk_node *node, struct rk_member *from,
                                  bool is_unusable)
 {
-    if (from->is_store_unusable && !is_unusable && !is_store_usable_anywhere(node))
+    if (from->is_store_unusable && !is_unusable && !node->has_renewed_store_patience &&
+        !is_store_usable_anywhere(node)) {
         node->store_patience_ms = rk_loop_now(node->loop);
+        node->has_renewed_store_patience = true;
+    }
     from->is_store_unusable = is_unusable;
 }
 
@@ -142,6 +146,7 @@ void rk_node_set_tls_unusable(struct rk_node *node, bool is_unusable)
 void rk_node_set_store_unusable(struct rk_node *node, bool is_unusable)
 {
     if (!node->self->is_store_unusable) node->store_patience_ms = rk_loop_now(node->loop);
+    if (!is_unusable) node->has_renewed_store_patience = false;
     node->self->is_store_unusable = is_unusable;
 }
 

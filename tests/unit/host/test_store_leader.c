@@ -88,6 +88,18 @@ static void test_a_leader_that_stays_without_the_store_hands_over(void **state)
     assert_int_not_equal(cluster_leader(cluster, 0), leader);
 }
 
+static void test_recurring_shared_outages_do_not_keep_such_a_leader(void **state)
+{
+    (void)state;
+    set_unusable(0, true);
+    for (int i = 0; i < 8; i++) {
+        set_unusable(1, i % 2 == 0);
+        set_unusable(2, i % 2 == 0);
+        cluster_run(cluster, i % 2 == 0 ? 2000 : 4000);
+    }
+    assert_int_not_equal(cluster_leader(cluster, 0), leader);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -97,6 +109,7 @@ int main(void)
         TEST(test_an_outage_of_the_store_changes_no_leader),
         TEST(test_the_leader_may_be_the_last_to_see_the_store_return),
         TEST(test_a_leader_that_stays_without_the_store_hands_over),
+        TEST(test_recurring_shared_outages_do_not_keep_such_a_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
