@@ -110,16 +110,18 @@ def test_finished_jobs_make_way_for_cache_writes(topics, server):
     for share, is_evicted in (0.8, False), (0.95, True):
         limit = int(server.info("used_memory")) / share
         set_maxmemory(topics, limit)
-        for topic in "small", "t":
+        for topic in ("small", "t") * 2:  # the second check confirms the shortage
+            topics.at(topics.now + 1000)
             topics.run("numbers", topic)
         assert (len(finished(topics)) < 100) == is_evicted
     assert 0.75 * limit < int(server.info("used_memory")) < 0.9 * limit
     assert finished(topics)[-1] == large[-1][0] and len(finished(topics, "small")) == 20
 
 
-def test_a_brief_shortage_evicts_no_results(topics, server):
+@pytest.mark.parametrize("peak", [0.87, 0.97])
+def test_a_brief_shortage_evicts_no_results(topics, server, peak):
     topics.settle("ack", "t", *deliveries(topics, 100), value=RESULT)
-    for share, is_evicted in (0.87, False), (0.8, False), (0.87, False), (0.87, True):
+    for share, is_evicted in (peak, False), (0.8, False), (peak, False), (peak, True):
         topics.at(topics.now + 1000)
         set_maxmemory(topics, int(server.info("used_memory")) / share)
         topics.run("numbers", "t")
@@ -143,18 +145,24 @@ def test_many_topics_do_not_each_keep_a_large_result(topics, server):
 
 @pytest.mark.parametrize("use", [0.95, 1.1])
 def test_other_data_evicts_no_results_within_the_allowance(topics, server, use):
+    def check(*allowance):
+        topics.run("numbers", "t", *allowance)
+        if use < 1:  # a second check must confirm the shortage
+            topics.at(topics.now + 1000)
+            topics.run("numbers", "t", *allowance)
+
     taken = deliveries(topics, 15)
     topics.settle("ack", "t", *taken[:13], value=RESULT)
     topics.at(topics.now + 60_000)
     topics.redis("SETRANGE", "another application", 60 * MIB, "x")
     set_maxmemory(topics, int(server.info("used_memory")) / use)
     topics.settle("ack", "t", taken[13], value=RESULT)
-    topics.run("numbers", "t")
+    check()
     assert len(finished(topics)) == 14
     # The node passes a smaller allowance if other topics need the reserve too.
     topics.settle("ack", "t", taken[14], value=RESULT, allowance=550_000)
     assert (len(finished(topics)) < 14) == (use > 1)
-    topics.run("numbers", "t", 550_000)
+    check(550_000)
     assert finished(topics) == [id for id, _ in taken[10:]]
 
 

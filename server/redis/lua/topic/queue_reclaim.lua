@@ -26,7 +26,7 @@ local function jobs_reclaim(home)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     local before, excess = home.jobs_bytes, used - RK_JOBS_PERCENT / 100 * limit
     local is_short = excess > 0 and before > allowance
-    if not has_lasted(home, is_short) and used < 0.9 * limit then return is_short end
+    if not has_lasted(home, is_short) and used <= limit then return is_short end
     if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
     excess = excess - (before - home.jobs_bytes)
     return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
