@@ -3,7 +3,8 @@
 #
 #   --- @include "FILE"        FILE comes before this file. A script has each file only once.
 #   --- @choice NAME "FILE"    script('NAME', KEYS, ARGV, redis) runs FILE and its includes. Redis
-#                              creates their functions only then.
+#                              creates their functions only then. FILE can have choices too,
+#                              which share its includes and are lazy if it is.
 #   --- @lazy                  A script with this file creates each function on its first use.
 #
 # Paths are relative to lua/.
@@ -70,6 +71,8 @@ function(lua_choices)
     set(shared ${included})
     set(outer "${script}")
     set(has_lazy ${is_lazy})
+    set(is_outer_lazy ${is_lazy})
+    string(APPEND depth c)
     string(APPEND script "local script = function(choice, KEYS, ARGV, redis)\n")
     foreach(choice IN LISTS ARGN)
         string(REGEX MATCH "^[a-z_]+" name ${choice})
@@ -77,12 +80,12 @@ function(lua_choices)
         set(included ${shared})
         set(before "${script}")
         set(script "")
-        set(is_lazy FALSE)
+        set(is_lazy ${is_outer_lazy})
         lua_include(${file})
         lua_remove_unused(script)
         lua_check_modules("${script}")
         if(is_lazy)
-            lua_lazy(script _c "${outer}")
+            lua_lazy(script _${depth} "${outer}")
             set(has_lazy TRUE) # so that the choice needs one upvalue for all outer functions
         endif()
         string(REPLACE "\n" "\n        " script "\n${script}") # no longer the top level

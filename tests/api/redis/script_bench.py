@@ -70,7 +70,7 @@ def embedded(name, lua=LUA):
 
 def script(name, has_clock=True, lua=LUA):
     """The script with this file name, in whichever directory it is."""
-    [path] = lua.rglob("settle_plain.lua" if name == "queue_settle.lua" else name)
+    [path] = lua.rglob(name)
     text = embedded(path.relative_to(lua), lua)
     test_time = "{redis.call('GET', 'test:now') / 1000, 0}"
     return text.replace("redis.call('TIME')", test_time) if has_clock else text

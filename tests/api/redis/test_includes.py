@@ -79,6 +79,25 @@ def test_deferred_functions_behave_like_the_source(tmp_path: pathlib.Path, redis
     assert [redis("EVAL", script, 0) for _ in range(2)] == [expected] * 2
 
 
+def test_nested_choices_share_their_includes(tmp_path: pathlib.Path, redis: Redis) -> None:
+    def choice(name):
+        return f'--- @choice {name} "{tmp_path}/{name}.lua"\n'
+
+    script = assembled(
+        tmp_path, main=choice("both") + "return script('both', KEYS, ARGV, redis)\n",
+        both="+shared\n" + choice("a") + choice("b") + "return script(ARGV[1], KEYS, ARGV, redis)\n",
+        shared="--- @lazy\nlocal function named(name) return 'shared ' .. name end\n",
+        a="+shared\nlocal function main() return named('a') end\nreturn main()\n",
+        b="+shared\nlocal function main() return named('b') end\nreturn main()\n")
+    assert script.count("'shared '") == 1 and "function main" not in script
+    assert [redis("EVAL", script, 0, name) for name in "ab"] == ["shared a", "shared b"]
+
+
+def test_no_script_is_much_larger_than_the_others() -> None:
+    """Redis can store a script in the query buffer of a larger one that it has just received."""
+    assert max(path.stat().st_size for path in BUILD.glob("server/redis/lua_*.lua")) < 192 * 1024
+
+
 def test_a_topic_script_creates_few_functions_before_its_work(redis: Redis) -> None:
     """Also checks that each script stays within Lua's 60 upvalues, which only Redis reports."""
     for path in BUILD.glob("server/redis/lua_*.lua"):

@@ -5,8 +5,7 @@
 -- those of the first request; on Redis Cluster, all requests share its slot. The response has one
 -- element per request, which is an error if that request failed.
 --
--- The build defines script(choice, KEYS, ARGV, redis). The choices publish, consume and settle run
--- the general scripts, and follow_up is settle with the parts that store messages.
+-- The build defines script(choice, KEYS, ARGV, redis). The choice `general` can run any request.
 --
 -- Each choice in `fast` returns a fast path for simple messages in a simple
 -- topic. Its arguments are the decoded request, the index of its last argument, the topic's key,
@@ -19,10 +18,7 @@
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"
 --- @include "fast/summary.lua"
---- @choice publish "operations/queue_publish.lua"
---- @choice consume "operations/queue_consume.lua"
---- @choice settle "operations/settle_plain.lua"
---- @choice follow_up "operations/settle_follow_up.lua"
+--- @choice general "operations/queue_general.lua"
 --- @choice fast_publish "fast/publish.lua"
 --- @choice fast_consume "fast/consume.lua"
 --- @choice fast_ack "fast/ack.lua"
@@ -91,9 +87,7 @@ local function run(a)
     if response then return response end
     local keys = {unpack(a, last + 1, size - 1)}
     for i = size, last + 1, -1 do a[i] = nil end
-    local is_settle = operation ~= 'publish' and operation ~= 'consume'
-    local follows_up = is_settle and a[RK_SETTLE_FOLLOW_UPS] ~= '0'
-    return script(follows_up and 'follow_up' or is_settle and 'settle' or operation, keys, a, server)
+    return script('general', keys, a, server)
 end
 
 local responses = {}

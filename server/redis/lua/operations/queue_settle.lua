@@ -1,6 +1,7 @@
 -- What becomes of deliveries: ack, nack, extend, progress, return, and delete. The answer has a
 -- status for each.
 --- @include "topic/queue_answers.lua"
+--- @include "jobsets/join.lua"
 local operation, flags = ARGV[RK_ARG_OP], ARGV[RK_SETTLE_FLAGS]
 local follow_ups = ARGV[RK_SETTLE_FOLLOW_UPS] + 0
 local IDS = RK_SETTLE_END + follow_ups * RK_FOLLOW_UP_END -- arguments before the first receipt
@@ -270,7 +271,7 @@ end
 
 -- Checks what an ack adds to job sets. Returns a rejection, or nil and join_sets.
 -- That data is never evicted, so an overdrawn Redis accepts only what the acks free.
-local function sets_admit(home, joining)
+local function sets_admit(home)
     local size, inputs, growth, root, own = result_size, {}, 0, nil, nil
     for at = RK_SETTLE_END, IDS - 1, RK_FOLLOW_UP_END do
         if ARGV[at + RK_FOLLOW_UP_JOBSET] ~= '' then
@@ -304,8 +305,7 @@ local function sets_admit(home, joining)
     if inputs[1] then return joining().follow_ups(root, inputs, own) end
 end
 
--- joining: the module of jobsets/join.lua, which only an ack with follow-ups needs.
-local function settle_run(joining)
+local function main()
     local answer = repeated_answer()
     if answer then return answer end
     is_full = lacks_memory()
@@ -317,7 +317,7 @@ local function settle_run(joining)
     answer = unwatched(home)
     if answer then return forget(answer) end
     if operation == 'ack' and not home.is_absent then
-        answer, join_sets = sets_admit(home, joining)
+        answer, join_sets = sets_admit(home)
     end
     if answer then return (answer[RK_REPLY_STATUS] == RK_EFULL and forget or remember)(answer) end
     local one = settle[operation]
@@ -342,3 +342,5 @@ local function settle_run(joining)
     end
     return remember(answer_of(unpack(statuses)))
 end
+
+return finish(main())
