@@ -8,6 +8,7 @@ import django_rukun
 import pytest
 import rukun
 from django.core.exceptions import ImproperlyConfigured
+from harness.conformance.deployment import Deployment
 from rukun.backends import store
 from rukun.backends.cachelib import RukunCache
 
@@ -128,6 +129,25 @@ def test_a_full_cache_keeps_a_new_large_value(url: str) -> None:
         assert cache.get_many(*keys) == cache.get_many(*keys)
     for key in "abc":
         assert cache.set(key, LARGE * 4) and cache.get(key) == LARGE * 4
+
+
+@pytest.mark.embedded("Redis has no limit for one cache")
+def test_a_value_that_is_larger_than_its_cache_evicts_nothing(url: str) -> None:
+    cache = cachelib(url, max_value_bytes=32 << 20)
+    cache._cache.configure(bytes_max=24 << 20)
+    keys = cache.set_many({f"session{number}": "text" for number in range(50)})
+    assert cache.set("chart", bytes(25 << 20)) is False
+    assert cache.get_many(*keys) == ["text"] * 50
+
+
+def test_a_role_without_statistics_stores_large_values(deployment: Any, monkeypatch: Any) -> None:
+    with Deployment(deployment.certificates, size=1, is_secure=True) as secure:
+        secure.call("role.set", name="pages", rules=["cache.get", "cache.put", "cache.delete"])
+        token = secure.call("token.create", name="pages", role="pages")["token"]
+        secure.wait_for_token(token)
+        monkeypatch.setenv("RUKUN_CA", secure.certificates.ca)
+        cache = cachelib(f"rukuns://:{token}@{secure.nodes[0].rpc}", max_value_bytes=8 << 20)
+        assert cache.set("chart", LARGE) and cache.get("chart") == LARGE
 
 
 @pytest.mark.parametrize("victims, is_stored", [(range(10), True), ([0] * 10, False)])

@@ -195,11 +195,18 @@ class Store:
                 except errors.Error as error:
                     if not (may_chunk and entries.is_too_large(error)):
                         raise
+            self._check_capacity(size)
             return self._write_chunks(name, value, ttl, publish)
         except errors.Error as error:
             if not entries.is_too_large(error):
                 raise
             raise _Dropped(str(error)) from error
+
+    def _check_capacity(self, size: int) -> None:
+        """The chunks of a value that cannot fit would evict other entries for nothing."""
+        with contextlib.suppress(errors.Forbidden):  # A role need not allow cache.stats.
+            if 0 < (bytes_max := self.cache.stats()["bytes_max"]) < size:
+                raise _Dropped(f"it has {size} bytes, and the cache's bytes_max is {bytes_max}")
 
     def _write_chunks(self, name: str, value: bytes, ttl: float | None,
                       publish: _Publish) -> _Replaced | None:
