@@ -12,7 +12,6 @@ STALE, GONE, UNKNOWN_OUTCOME = -11, -12, -20
 CALL = {"client": "c", "seq": 1, "first": 1}
 RESULT = b"\x03" + bytes(100_000)
 MIB = 1 << 20
-LASTING_MS = 10_000  # until a shortage evicts earlier results
 
 
 @pytest.fixture(scope="module")
@@ -112,7 +111,7 @@ def test_finished_jobs_make_way_for_cache_writes(topics, server):
         limit = int(server.info("used_memory")) / share
         set_maxmemory(topics, limit)
         for topic in ("small", "t") * 2:  # the second check confirms the shortage
-            topics.at(topics.now + LASTING_MS)
+            topics.at(topics.now + 1000)
             topics.run("numbers", topic)
         assert (len(finished(topics)) < 100) == is_evicted
     assert 0.75 * limit < int(server.info("used_memory")) < 0.9 * limit
@@ -122,24 +121,11 @@ def test_finished_jobs_make_way_for_cache_writes(topics, server):
 @pytest.mark.parametrize("peak", [0.87, 0.97])
 def test_a_brief_shortage_evicts_no_results(topics, server, peak):
     topics.settle("ack", "t", *deliveries(topics, 100), value=RESULT)
-    for share in [peak] * 10 + [0.8] + [peak] * 11:
-        assert len(finished(topics)) == 100
+    for share, is_evicted in (peak, False), (0.8, False), (peak, False), (peak, True):
         topics.at(topics.now + 1000)
         set_maxmemory(topics, int(server.info("used_memory")) / share)
         topics.run("numbers", "t")
-    assert len(finished(topics)) < 100
-
-
-def test_new_results_displace_old_ones_as_soon_as_memory_is_short(topics, server):
-    taken = deliveries(topics, 106)
-    topics.settle("ack", "t", *taken[:100], value=RESULT)
-    set_maxmemory(topics, int(server.info("used_memory")) / 0.89)
-    topics.run("numbers", "t")
-    for count in 102, 104, 106:
-        topics.settle("ack", "t", *taken[count - 2:count], value=RESULT)
-        topics.at(topics.now + 1000)
-        topics.run("numbers", "t")
-        assert finished(topics) == [id for id, _ in taken[count - 100:count]]
+        assert (len(finished(topics)) < 100) == is_evicted
 
 
 def test_many_topics_do_not_each_keep_a_large_result(topics, server):
@@ -162,7 +148,7 @@ def test_other_data_evicts_no_results_within_the_allowance(topics, server, use):
     def check(*allowance):
         topics.run("numbers", "t", *allowance)
         if use < 1:  # a second check must confirm the shortage
-            topics.at(topics.now + LASTING_MS)
+            topics.at(topics.now + 1000)
             topics.run("numbers", "t", *allowance)
 
     taken = deliveries(topics, 15)

@@ -3,17 +3,16 @@
 --- @include "topic/queue_jobs.lua"
 --- @include "jobsets/retention.lua"
 
--- The bytes of finished jobs that stay until a shortage has lasted, or has filled Redis. Batches in
--- flight or in an outbox cause short peaks, which are no reason to lose results. The topic must not
--- add to the shortage meanwhile, so its new results displace old ones.
-local function jobs_protected(home, is_short, is_full)
-    local LASTING_MS = 10000
-    if is_short ~= ((home.short_at or 0) ~= 0) or is_short and is_full then
+-- Whether an earlier check has found the shortage too. A batch that the relay moves takes memory in
+-- both topics for a moment, which is no reason to lose results. A longer wait lets a growing backlog
+-- fill Redis first, so that publishes and cache writes fail.
+local function has_lasted(home, is_short)
+    local LASTING_MS, since = 500, home.short_at or 0
+    if is_short ~= (since ~= 0) then
         begin()
         set(home, 'short_at', is_short and now or 0)
-        set(home, 'short_bytes', is_short and not is_full and home.jobs_bytes or 0)
     end
-    return is_short and now - home.short_at < LASTING_MS and home.short_bytes or 0
+    return is_short and since ~= 0 and now - since >= LASTING_MS
 end
 
 -- Finished jobs beyond the topic's allowance give way to other writes. A few recent ones stay.
@@ -28,11 +27,7 @@ local function jobs_reclaim(home)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     local before, excess = home.jobs_bytes, used - RK_JOBS_PERCENT / 100 * limit
     local is_short = excess > 0 and before > allowance
-    local protected = jobs_protected(home, is_short, used > limit)
-    if protected ~= 0 then
-        jobs_evict(home, excess, math.max(kept, allowance, protected))
-        return true
-    end
+    if not has_lasted(home, is_short) and used <= limit then return is_short end
     if jobs_evict(home, excess, math.max(kept, allowance)) then return true end
     excess = excess - (before - home.jobs_bytes)
     return jobs_evict(home, excess, allowance, now - JOBS_RECENT_MS)
