@@ -36,8 +36,9 @@ def test_a_drop_leaves_only_keys_that_expire(world: tuple[Cluster, Nodes], topic
     call(nodes["n1"], "queue.publish", topic=topic, data=1)
     late = call(nodes["n1"], "queue.consume", topic=topic)["id"]
     call(nodes["n1"], "queue.drop", topic=topic)
-    wait_until(lambda: not index("EXISTS", INDEX, f"{INDEX}:names"))
-    assert set(index("HKEYS", f"{INDEX}:numbers")) <= {"scan", "complete"}
+    # A scan that has read the topic before the drop lists it again, until the next sweep.
+    wait_until(lambda: not index("EXISTS", INDEX, f"{INDEX}:names") and
+               set(index("HKEYS", f"{INDEX}:numbers")) <= {"scan", "complete"})
     for server in redis.servers:
         assert [key for key in server("KEYS", "q:*") if server("PTTL", key) == -1] == []
         server("ACL", "SETUSER", "default", "-scan")
