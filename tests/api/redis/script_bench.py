@@ -70,6 +70,8 @@ def embedded(name, lua=LUA):
 
 def script(name, has_clock=True, lua=LUA):
     """The script with this file name, in whichever directory it is."""
+    if name == "queue_settle.lua" and any(lua.rglob("settle_plain.lua")):  # as in 0.7.0
+        name = "settle_plain.lua"
     [path] = lua.rglob(name)
     text = embedded(path.relative_to(lua), lua)
     test_time = "{redis.call('GET', 'test:now') / 1000, 0}"

@@ -85,7 +85,7 @@ def test_nested_choices_share_their_includes(tmp_path: pathlib.Path, redis: Redi
 
     script = assembled(
         tmp_path, main=choice("both") + "return script('both', KEYS, ARGV, redis)\n",
-        both="+shared\n" + choice("a") + choice("b") + "return script(ARGV[1], KEYS, ARGV, redis)\n",
+        both=f"+shared\n{choice('a')}{choice('b')}return script(ARGV[1], KEYS, ARGV, redis)\n",
         shared="--- @lazy\nlocal function named(name) return 'shared ' .. name end\n",
         a="+shared\nlocal function main() return named('a') end\nreturn main()\n",
         b="+shared\nlocal function main() return named('b') end\nreturn main()\n")
