@@ -39,7 +39,8 @@ def test_each_change_takes_one_request_and_is_one_update(sdk):
     sees(updates, "done", 1, {"page": 2})
     updates.result()
     _, *waits = (it for it in proxy.exchanges("queue.job") if it.response)
-    assert len(waits) == 4 and all(it.request["wait_ms"] >= 10_000 for it in waits)
+    assert len(waits) == 4, "\n".join(map(str, waits))
+    assert all(it.request["wait_ms"] >= 10_000 for it in waits)
 
 
 def test_without_keep_the_updates_end_with_the_job(sdk):
