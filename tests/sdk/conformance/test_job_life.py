@@ -59,7 +59,8 @@ def test_an_unreceived_delivery_uses_no_attempt(sdk: Sdk, has_expired: bool) -> 
     while not drop.reached.is_set():  # A busy machine can miss the deadline before it sends.
         client.start("queue.take", topic=topic, wait_ms=0,
                      visibility_ms=100 if has_expired else LONG_MS).error()
-    if len(forwarded) == 1:  # After a slow response, the retry may have undone the delivery.
+    accepted = [it for it in forwarded if (it.response or {}).get("code") != "not_leader"]
+    if len(accepted) == 1:  # After a slow response, the retry may have undone the delivery.
         sdk.wait_for_stats(topic, **{"dead" if has_expired else "in_flight": 1})
     outage.times = 0
     sdk.wait_for_stats(topic, ready=1, dead=0)
