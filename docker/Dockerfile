@@ -31,7 +31,7 @@ COPY docker/healthcheck /usr/lib/rukun/healthcheck
 LABEL org.opencontainers.image.title="rukun" \
       org.opencontainers.image.description="Distributed lock, queue and cache service" \
       org.opencontainers.image.licenses="Apache-2.0" \
-      org.opencontainers.image.version="0.8.0"
+      org.opencontainers.image.version="0.9.0"
 # Kubernetes checks runAsNonRoot only for a numeric user.
 USER 7400:7400
 WORKDIR /var/lib/rukun

@@ -3278,7 +3278,7 @@ paths:
                 map_version: 1
                 engine: "embedded"
                 durability: "fsync on a majority"
-                version: "0.8.0"
+                version: "0.9.0"
                 members_version: 1
                 reconciled: true
                 placement: "together"
@@ -16473,7 +16473,7 @@ components:
         machine_version:
           type: "integer"
           format: "int64"
-          description: "State machine version in effect. Absent on nodes that support only versions below 16."
+          description: "State machine version in effect."
       required:
         - "id"
         - "leader"

@@ -13,7 +13,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "0.8.0"
+const Version = "0.9.0"
 
 const (
 	closeTimeout     = time.Second

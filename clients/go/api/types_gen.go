@@ -770,7 +770,7 @@ type ClusterGroup struct {
 	Leader string `msgpack:"leader"`
 	// Raft term.
 	Term int64 `msgpack:"term"`
-	// State machine version in effect. Absent on nodes that support only versions below 16.
+	// State machine version in effect.
 	MachineVersion int64 `msgpack:"machine_version,omitempty"`
 }
 

@@ -7,7 +7,7 @@ replicaCount: # another name for replicas, which takes precedence
 image:
   name: rukun # with a digest, as in rukun@sha256:..., the tag is not used
   repository: "" # another name for image.name, which takes precedence
-  tag: 0.8.0
+  tag: 0.9.0
   pullPolicy: IfNotPresent
 
 # Server settings without the leading "--", such as {log-format: json}.

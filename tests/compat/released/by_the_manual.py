@@ -2,8 +2,8 @@
 
     by_the_manual.py OLD_RUKUND NEW_RUKUND OLD_CLI NEW_CLI embedded|redis
 
-The application uses the released SDK, and stays connected. Redis has its stock persistence, and the
-operator prepares it only after the first upgraded node has rejected it. At the end, Redis and all
+The application uses the released SDK, and stays connected. The nodes have a deprecated setting,
+which the operator finds and renames. At the end, Redis and all
 nodes are killed, and nothing may be lost."""
 
 import contextlib
@@ -15,12 +15,12 @@ import subprocess
 import sys
 
 import rukun
-from kit import HERE, Access, Checks, Cluster, Node, ask, wait_until
+from kit import HERE, Access, Checks, Cluster
 
 sys.path.append(str(HERE.parents[1] / "support"))
 from harness.redis_server import Redis  # noqa: E402
 
-MANUAL = HERE.parents[2] / "docs/operations"
+CHANGELOG = HERE.parents[2] / "CHANGELOG.md"
 ADMIN_TOKEN = "root." + "0123456789abcdef" * 4
 BACKLOG = [f"{number:05}".ljust(1000) for number in range(3000)]
 LONG = 3600
@@ -98,19 +98,15 @@ def run(cli: str, cluster: Cluster, *words: str) -> str:
     return done.stdout.strip()
 
 
-def prepare_redis(redis: Redis) -> None:
-    """Runs the commands of the section "Durability"."""
-    section = (MANUAL / "redis-engine.md").read_text().split("## Durability")[1]
-    for command in re.findall(r"^redis-cli ([^#\n]*)", section.split("```")[1], re.MULTILINE):
-        wait_until(lambda: not re.search(r"aof_rewrite_(in_progress|scheduled):1",
-                                         redis(*command.split())), 60, command)
-
-
-def rejection(node: Node) -> str:
-    with contextlib.suppress(OSError):
-        reason = ask(node.http, "GET", "/readyz").json.get("reason", "")
-        return reason if "append" in reason else ""
-    return ""
+def rename_settings(cluster: Cluster) -> int:
+    """Follows "Before you upgrade", and returns the number of renamed settings."""
+    warnings = subprocess.run([cluster.program, *cluster.flags, "--check-config"], text=True,
+                              capture_output=True, check=True).stderr
+    names = dict(re.findall(r"^\| `([-\w]+)` \| `([-\w]+)` \|", CHANGELOG.read_text(), re.M))
+    found = re.findall(r"the setting (\S+) is deprecated", warnings)
+    for name in found:
+        cluster.flags[cluster.flags.index(f"--{name}")] = f"--{names[name]}"
+    return len(found)
 
 
 def upgrade(check: Checks, cluster: Cluster, redis: Redis | None, new: str, old_cli: str,
@@ -121,15 +117,11 @@ def upgrade(check: Checks, cluster: Cluster, redis: Redis | None, new: str, old_
                               run(old_cli, cluster, "token", "create", "shop", "--role", "app"))
     if not redis:
         run(old_cli, cluster, "snapshot", "save", "before-upgrade.backup")
+    check.same("the renamed settings", rename_settings(cluster), 1)
     for node in cluster.nodes:
         run(new_cli, cluster, "cluster", "can-stop", node.name, "--wait", "10m")
         node.stop()
         node.start(new)
-        if redis and node is cluster.nodes[0]:
-            reason = wait_until(lambda: rejection(node), 60, "the node rejects Redis")
-            check("the node names the remedy", "CONFIG SET" in reason, reason)
-            application.work()
-            prepare_redis(redis)
         cluster.wait_ready()
         application.work()
     cluster.program = new
@@ -150,9 +142,9 @@ def main(old: str, new: str, old_cli: str, new_cli: str, engine: str) -> None:
     with contextlib.ExitStack() as stack, Cluster(old, flags=["--engine", engine]) as cluster:
         token_file = pathlib.Path(cluster.folder, "admin.token")
         token_file.write_text(ADMIN_TOKEN + "\n")
-        cluster.flags += ["--admin-token-file", str(token_file)]
+        cluster.flags += ["--admin-token", str(token_file)]
         if engine == "redis":
-            redis = stack.enter_context(Redis(appendfsync="everysec"))
+            redis = stack.enter_context(Redis(aof=True))
             cluster.flags += ["--redis-url", redis.url(query="prefix=app:&check-ms=1000"),
                               "--redis-lock-grace-ms", "1000"]
         upgrade(check, cluster, redis, new, old_cli, new_cli)

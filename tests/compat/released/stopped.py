@@ -1,4 +1,4 @@
-"""A cluster of a release before 0.7.0 stops for its upgrade, and loses nothing.
+"""A cluster of a release before 0.8.0 stops for its upgrade, and loses nothing.
 
     stopped.py OLD_RUKUND NEW_RUKUND embedded|redis stop|mix
 

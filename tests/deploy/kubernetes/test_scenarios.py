@@ -24,7 +24,7 @@ from kube import CHART, WAIT_SECONDS, Kubernetes, Release, eventually, find_obst
 
 pytestmark = pytest.mark.slow
 
-RELEASED = ROOT / "build/released-c88505ea"
+RELEASED = ROOT / "build/released-5f2c1a3f"
 RELEASED_CHART = RELEASED / "docker/kubernetes/rukun"
 VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 AT_ONCE = int(os.environ.get("RUKUN_TEST_WORKERS", 4))
@@ -33,7 +33,7 @@ SCENARIOS = {}
 
 
 def scenario(function):
-    """A name with "release" also gets the image of 0.7.0, and one with "ipv6" an IPv6 cluster."""
+    """A name with "release" also gets the image of 0.8.0, and one with "ipv6" an IPv6 cluster."""
     SCENARIOS[function.__name__] = function
     return function
 
@@ -107,7 +107,7 @@ def fails(release, job, cause):
 def life_of_a_release(release):
     release.helm(chart=RELEASED_CHART, backup={"enabled": True}, **secure(release))
     release.settle(3)
-    assert release.info()["version"] == "0.7.0"
+    assert release.info()["version"] == "0.8.0"
     start_load(release)
     members = release.numbers()
 
@@ -154,20 +154,22 @@ def released_image_with_this_chart(release):
     start_load(release)
     assert f"--set image.tag={VERSION}" in release.helm(replicas=3)
     release.settle(3)
-    assert release.info()["version"] == "0.7.0"
+    assert release.info()["version"] == "0.8.0"
     release.finish_load()
 
 
 @scenario
 def the_upgrade_page_works_for_a_default_release(release: Release) -> None:
-    release.follow(f"helm install rukun {RELEASED_CHART}")
+    release.follow(f"helm install rukun {RELEASED_CHART} --set settings.insecure=true "
+                   "--set settings.tokens=optional")
     release.settle(3)
     start_load(release)
     page = (ROOT / "docs/operations/upgrades.md").read_text()
     commands = page.split("## On Kubernetes")[1].split("```")[1]
-    with pytest.raises(AssertionError, match="without TLS needs settings.insecure"):
+    with pytest.raises(AssertionError, match="settings.tokens: unknown rukund setting"):
         release.follow(commands)
-    output = release.follow(commands.replace("--set", "--set settings.insecure=true --set"))
+    output = release.follow(commands.replace(
+        "--set", "--set settings.tokens=null --set settings.auth-mode=optional --set"))
     assert "older than this chart" not in output
     release.settle(3)
     assert release.info()["version"] == VERSION
@@ -480,10 +482,10 @@ def outcomes(request, programs):
              if item.originalname == "test_scenario"]
     builds = {VERSION: (ROOT, BUILD)}
     if any("release" in name for name in names):
-        build = "import builds; builds.build_release('c88505ea')"
+        build = "import builds; builds.build_release('5f2c1a3f')"
         subprocess.run([sys.executable, "-B", "-c", build], cwd=TESTS / "compat/released",
                        check=True)
-        builds["0.7.0"] = RELEASED, RELEASED / "build/release"
+        builds["0.8.0"] = RELEASED, RELEASED / "build/release"
     directory = pathlib.Path(tempfile.mkdtemp(prefix="rukun-kubernetes-", dir=DATA))
     images.write_archive(directory / "images.tar", builds)
     clusters, lock = {}, threading.Lock()

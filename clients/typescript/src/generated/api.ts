@@ -819,7 +819,7 @@ export interface ClusterGroup {
   leader: string;
   /** Raft term. */
   term: number;
-  /** State machine version in effect. Absent on nodes that support only versions below 16. */
+  /** State machine version in effect. */
   machine_version?: number;
 }
 

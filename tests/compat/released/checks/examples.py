@@ -23,6 +23,7 @@ GROUPS = {
                "tests/sdk/bindings/test_recipes.py::test_testing_example",
                "tests/sdk/bindings/test_python_job_sets.py::test_the_example",
                "tests/sdk/bindings/test_python_worker.py::test_the_example_in_the_docs"],
+    "applications": ["tests/sdk/applications/test_documented.py"],
     "c-lua": ["tests/sdk/bindings/test_client_guide.py::test_c",
               "tests/sdk/bindings/test_client_guide.py::test_lua",
               "tests/api/protocols/test_invoices_example.py::test_it_prints_the_total[lua]"],

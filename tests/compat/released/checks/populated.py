@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from checks.context import Context
 from fixtures.secured import Plaintext, Secured
 from kit import done, wait_until
-from tours import basics, failures, job_sets, keyed_sets, origins, reserves, topics
+from tours import basics, failures, job_sets, keyed_sets, origins, reserves, tenants, topics
 from tours.tour import Tour
 
 HOUR = 3600 * 1000
 TOURS = [module.TOUR
-         for module in (basics, topics, failures, job_sets, keyed_sets, reserves, origins)]
+         for module in (basics, topics, failures, job_sets, keyed_sets, reserves, origins, tenants)]
 
 
 def new_cluster(context: Context, tour: Tour, flags: Sequence[str] = ()) -> Secured:

@@ -12,7 +12,7 @@ from recording import manual
 TLS = "--tls-cert certs/n1.pem --tls-key certs/n1.key --tls-ca certs/ca.pem"
 PEER = TLS + " --tls-peer-cert certs/n1.pem --tls-peer-key certs/n1.key"
 SQS = "--sqs 127.0.0.1:9324"
-#: Values beside a setting's default, and the other flags that they need. Aliases get them too.
+#: Values beside a setting's default, and the other flags that they need.
 VALUES = [
     ("advertise-http", "a.example.com:7400", ""),
     ("advertise-rpc", "a.example.com:7500", ""),
@@ -51,6 +51,8 @@ VALUES = [
     ("tls-peer-ca", "certs/ca.pem", PEER),
     ("engine", "redis", "--redis-url redis://127.0.0.1:6379"),
     ("redis-url", "redis://127.0.0.1:6379?reserve=1", "--engine redis"),
+    ("redis-durability", "unchecked", ""),
+    ("redis-maxmemory", "2GiB", ""),
     ("redis-local-cache-bytes", "1TiB", ""),
     ("redis-lock-grace-ms", "24h", ""),
     ("log-level", "debug warn error", ""),
@@ -59,8 +61,6 @@ VALUES = [
     ("metrics-max-names", "0 1000", ""),
     ("metrics-max-clients", "0 1000", ""),
 ]
-#: The alias `tls-clients` has its own words for the values of `tls-client-auth`.
-TLS_CLIENTS = {"optional": "any", "required": "named"}
 FILES = {
     "quotes and a comment": b'name = "a.b" # the first\n',
     "a byte-order mark and CRLF": b"\xef\xbb\xbfname = a.b\r\n",
@@ -71,16 +71,13 @@ FILES = {
 
 def flag_facts(page: str, rukund: str, folder: str) -> Iterator[str]:
     """The values that --check-config reports for the settings on the reference page."""
-    aliases = dict(re.findall(r"^\| `([-\w]+)`.*? \| `([-\w]+)`", page.partition("## Aliases")[2], re.M))
     plain = {name: value for name, value in os.environ.items() if not name.startswith("RUKUND_")}
 
     def in_force(name: str, *words: str, **variables: str) -> str:
         output = subprocess.run([rukund, *words, "--check-config"], env=plain | variables,
                                 capture_output=True, text=True, cwd=folder).stdout
-        found = re.search(rf"^({name}|{aliases.get(name, name)}) = (.*) ; \w+$", output, re.M)
-        if found and found[1] == "tls-clients":
-            return next(value for value, word in TLS_CLIENTS.items() if word == found[2])
-        return found[2] if found else "rejected"
+        found = re.search(rf"^{name} = (.*) ; \w+$", output, re.M)
+        return found[1] if found else "rejected"
 
     def in_file(name: str, data: bytes, *words: str) -> str:
         with open(f"{folder}/settings", "wb") as file:
@@ -96,12 +93,10 @@ def flag_facts(page: str, rukund: str, folder: str) -> Iterator[str]:
         cases = [(value, needs.split()) for one, values, needs in VALUES if one == name
                  for value in values.split()]
         for value, more in [(default, []), *cases] if default else cases:
-            for given in filter(None, (name, aliases.get(name))):
-                word = TLS_CLIENTS[value] if given == "tls-clients" else value
-                variable = "RUKUND_" + given.upper().replace("-", "_")
-                yield f"--{given} {word} is {in_force(name, *more, f'--{given}', word)}"
-                yield f"{variable}={word} is {in_force(name, *more, **{variable: word})}"
-                yield f"{given} = {word} is {in_file(name, f'{given} = {word}'.encode(), *more)}"
+            variable = "RUKUND_" + name.upper().replace("-", "_")
+            yield f"--{name} {value} is {in_force(name, *more, f'--{name}', value)}"
+            yield f"{variable}={value} is {in_force(name, *more, **{variable: value})}"
+            yield f"{name} = {value} is {in_file(name, f'{name} = {value}'.encode(), *more)}"
     for title, data in FILES.items():
         found = in_file("peers" if "peers" in title else "name", data)
         yield f"a file with {title}: {','.join(found.replace(',', ' ').split())}"

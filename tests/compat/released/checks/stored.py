@@ -38,6 +38,8 @@ class Stored:
     later_days: int = 3653
     #: Whether the Redis data require the token, and the nodes listen for SQS.
     has_sqs_and_redis_tokens: bool = True
+    #: Whether the locks that were held stay closed after a restore of the backup.
+    backup_closes_locks: bool = False
     #: How often a request is sent while it returns 503, which means that it had no effect.
     attempts: int = 3
     #: More scenarios. Each takes the Opener.

@@ -25,7 +25,7 @@ SUBJECTS = {
 #: Facts that are not recorded, because the product does not promise them.
 UNPINNED = re.compile("|".join([
     # Aliases that the manual does not show, although it has their last word in another sense.
-    r"^Queue job |^Queue\.job |rukun\.Queue\]\(\)\.Job$",
+    r"^Queue job |^Queue\.job |rukun\.Queue\]\(\)\.Job$|\.Job\.last_attempt$",
     # Items of lists may gain members.
     r"^size rukun_(?!\w+_opts|limit_result|follow_up|connection |jobset_info )",
     r"^base .* (Consumer|Base\w+)$",  # Private base classes.
@@ -34,7 +34,7 @@ UNPINNED = re.compile("|".join([
     # These bases depend on whether redis-py is installed.
     r"^base django_rukun\.(?P<own>\w+) ((?P=own)|RedisError|ValueError|BaseException)$",
     r"snapshot verify: \.groups",  # Internals.
-    r"^queue configure --overlap|^man --markdown",
+    r"^man --markdown",
     r"\bapi\.(Effect|Route|Method|[Oo]peration)|RawMsgpack",  # Exported for the SDKs' own use.
     r" undefined$",  # The facts "accepts" and "requires" already say what is optional.
     # The rest depends on timing.
@@ -43,8 +43,6 @@ UNPINNED = re.compile("|".join([
     r"^rukun_topic_consumers|^rukun_redis_(?!key_index)",
     r"^rukun_diagnosis_findings label (?!check|level|topic)",
 ]))
-#: A parameter that the manual does not show, although it has that word in another sense.
-UNPINNED_PARAMETER = re.compile(r"(^async rukun\.aio\.connect\(.*), calls=None")
 #: The Redis engine has no backlog on disk.
 EMBEDDED_METRIC = re.compile(r"rukun_(backlog|topic_disk|topic_memory)_")
 #: Every request has these fields. They are recorded only for cache.put.
@@ -62,7 +60,7 @@ def pinned_facts(commit: str, name: str, facts: Iterable[str]) -> Iterator[str]:
         is_shown = not found or words.issuperset(filter(None, found.groups()))
         if is_shown and not UNPINNED.search(fact) and not (
                 name == "metrics-redis.txt" and EMBEDDED_METRIC.match(fact)):
-            yield UNPINNED_PARAMETER.sub(r"\1", fact)
+            yield fact
 
 
 def pinned(schema: Fields, is_response: bool) -> Fields:

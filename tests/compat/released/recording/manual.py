@@ -16,9 +16,8 @@ DOCS = "README.md", "docs", ":!docs/internals", ":!docs/images", ":!docs/site"
 TEST_SUPPORT = (
     "pytest.ini", "tests/conftest.py", "tests/support/harness", "tests/api/conftest.py",
     ":(glob)tests/api/**/__init__.py", "tests/api/cli/conftest.py", "tests/api/cli/shell.py",
-    "tests/api/sqs/conftest.py", "tests/sdk/native", "tests/sdk/bindings")
-#: This page describes earlier releases.
-HISTORY = "docs/reference/upgrade-notes.md"
+    "tests/api/sqs/conftest.py", "tests/sdk/native", "tests/sdk/bindings",
+    "tests/sdk/applications/conftest.py", "tests/sdk/adapters/libraries.py", "tests/support/pins/pip.txt")
 LANGUAGES = {"python", "lua", "go", "ts", "c", "java", "php"}
 BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.DOTALL | re.MULTILINE)
 
@@ -37,8 +36,7 @@ def write(commit: str, tests: Iterable[str]) -> None:
 def pages(commit: str) -> dict[str, str]:
     with tarfile.open(archive(commit)) as files:
         return {member.name: files.extractfile(member).read().decode() for member in files
-                if member.isfile() and member.name.startswith(("README", "docs/"))
-                and member.name != HISTORY}
+                if member.isfile() and member.name.startswith(("README", "docs/"))}
 
 
 def words(commit: str, language: str | None) -> set[str]:

@@ -62,17 +62,17 @@ COMMANDS = r"""
 ? role delete shop -o json
 ? audit --prefix token. --limit 1 -o json
 = call cache.get '{{"key":"none"}}' -o json
-? bench --callers 2 --for 20ms -o json
+? bench --concurrency 2 --duration 20ms -o json
 - snapshot save backup
 - snapshot verify backup
-- certs node n4 db4.example.org 127.0.0.4 --folder own --days 30
-- certs client app --folder own
-? certs list --folder own -o json
-- certs renew app --folder own
-- certs revoke app --folder own
-- certs rotate --folder own
-- certs renew n4 --folder own
-- certs retire --folder own
+- certs node n4 db4.example.org 127.0.0.4 --dir own --days 30
+- certs client app --dir own
+? certs list --dir own -o json
+- certs renew app --dir own
+- certs revoke app --dir own
+- certs rotate --dir own
+- certs renew n4 --dir own
+- certs retire --dir own
 - completion bash
 - completion zsh
 - completion fish

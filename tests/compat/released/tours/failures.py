@@ -8,12 +8,12 @@ from tours.tour import Operation, Request, Tour
 COMMANDS = r"""
 ? lock list -o json
 ? queue snooze {first} --delay 1h -o json
-- queue status {first} --wait 10ms
+- queue job {first} --wait 10ms
 ? queue cancel {first} -o json
 ? queue cancel {first} -o json
-- queue status {first} --wait 20s
+- queue job {first} --wait 20s
 - queue ack {second}
-? queue status {second} --wait 20s -o json
+? queue job {second} --wait 20s -o json
 ? queue failures letters -o json
 ? queue peek letters --dead --search 'ORDER 1' -o json
 ? queue redrive letters --search 'ORDER 1' --yes -o json

@@ -3,7 +3,7 @@
 from tours.tour import Operation, Tour
 
 COMMANDS = r"""
-? lock force-release hung -o json
+? lock break hung -o json
 """
 
 

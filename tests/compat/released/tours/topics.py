@@ -33,7 +33,7 @@ COMMANDS = r"""
 = lock run l -- sh -c 'eval "$("$0" token aws-credentials)"; printenv AWS_ACCESS_KEY_ID | cut -c-2' {tool}
 ? snapshot save backup -o json
 ? snapshot verify backup -o json
-? snapshot restore backup --data-dir restored -o json
+? snapshot restore backup --data restored -o json
 ? certs client app --dir own -o json
 """
 

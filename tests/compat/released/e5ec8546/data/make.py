@@ -12,6 +12,8 @@ from ..stored import memoized
 
 
 class Store(store_of("2f6f8116")):
+    entries_per_call = 3  # of a memoized function
+
     def on_disk(self, topic):
         return self("queue.find", prefix=topic)["topics"][0].get("disk_messages")
 
@@ -161,7 +163,7 @@ class Store(store_of("2f6f8116")):
                      self.failures):
             kind(at)
         memoized(self.cluster, "stored")
-        assert len(self("cache.find", cache="copies")["keys"]) == 3
+        assert len(self("cache.find", cache="copies")["keys"]) == self.entries_per_call
 
     def all(self, sources):
         if not self.is_redis:
