@@ -68,40 +68,19 @@ const struct cli_command *cli_command_next(const struct cli_command *command)
     return NULL;
 }
 
-struct other_verb {
-    const char *area, *verb, *other;
-    bool is_deprecated; /* it still works, but the help and the manual do not show it */
-};
-
-static const struct other_verb *other_verb_of(const struct cli_command *command)
-{
-    static const struct other_verb rows[] = {
-        {"cache", "add", "incr", false},
-        {"lock", "break", "force-release", true},
-        {"queue", "job", "status", true},
-        {"cluster", "info", "status", true},
-        {"cluster", "transfer", "transfer-leader", true},
-    };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        if (strcmp(rows[i].area, command->area) == 0 &&
-            strcmp(rows[i].verb, command->verb) == 0)
-            return &rows[i];
-    return NULL;
-}
-
 const char *cli_command_alias(const struct cli_command *command)
 {
-    const struct other_verb *row = other_verb_of(command);
-    return row != NULL && !row->is_deprecated ? row->other : NULL;
+    bool is_add = strcmp(command->area, "cache") == 0 && strcmp(command->verb, "add") == 0;
+    return is_add ? "incr" : NULL;
 }
 
 const struct cli_command *cli_command_find(const char *area, const char *verb)
 {
     const struct cli_command *at = NULL;
     while ((at = cli_command_next(at)) != NULL) {
-        const struct other_verb *row = other_verb_of(at);
+        const char *alias = cli_command_alias(at);
         if (strcmp(at->area, area) != 0) continue;
-        if (strcmp(at->verb, verb) == 0 || (row != NULL && strcmp(row->other, verb) == 0))
+        if (strcmp(at->verb, verb) == 0 || (alias != NULL && strcmp(alias, verb) == 0))
             break;
     }
     return at;

@@ -202,26 +202,13 @@ static int take_flag(struct cli *cli, enum cli_option id, const char *word, cons
     return at < WORDS / 2 ? take_value(cli, id, word, NULL) : EXIT_DONE;
 }
 
-/* These names still work, but the help and the manual do not show them. */
-static const char *const deprecated_names[CLI_OPTIONS] = {
-    [CLI_EVERY] = "--interval",
-    [CLI_CALLERS] = "--callers",
-    [CLI_FOR] = "--for",
-    [CLI_BYTES_MAX] = "--bytes-max",
-    [CLI_VISIBILITY_MS] = "--visibility-timeout",
-    [CLI_KEEP_MS] = "--overlap",
-    [CLI_DATA] = "--data-dir",
-    [CLI_FOLDER] = "--folder",
-};
-
 static int take_option(struct cli *cli, char **words, int count, int *at)
 {
     char *word = words[*at];
     size_t size = strcspn(word, "=");
     for (int id = 0; id < CLI_OPTIONS; id++) {
         const struct cli_option_info *option = &cli_options[id];
-        if (!is_named(option->name, word, size) && !is_named(option->alias, word, size) &&
-            (deprecated_names[id] == NULL || !is_named(deprecated_names[id], word, size)))
+        if (!is_named(option->name, word, size) && !is_named(option->alias, word, size))
             continue;
         if (option->kind == CLI_KIND_FLAG)
             return take_flag(cli, (enum cli_option)id, word,

@@ -155,19 +155,11 @@ data:
         done
     }
 
-    # Whether the leader rejects a removal that would cost the majority. It does from version 12 on.
-    has_safety_check() {
-        ! printf '%s\n' "$1" | grep '"up":true' | grep -Eqv '"knows_version":(1[2-9]|[2-9][0-9])'
-    }
-
     # remove_surplus MEMBERS REPLICAS. The cluster rejects an unsafe removal, which is repeated later.
-    # Without that check, a pod removes only itself.
     remove_surplus() {
         for other in $(surplus "$(printf '%s\n' "$1" | grep -v '"role":"leaving"')" "$2"); do
-            if [ "$other" = "$name" ] || has_safety_check "$1"; then
-                say "removing $other from the cluster: scaled down to $2 replicas"
-                cli cluster remove "$other" || true
-            fi
+            say "removing $other from the cluster: scaled down to $2 replicas"
+            cli cluster remove "$other" || true
         done
     }
 
@@ -192,7 +184,6 @@ data:
     }
 
     # Runs for as long as the node. Before bootstrap, no node responds and all pods wait.
-    # The patterns must also match the states that older versions report.
     supervise() {
         while sleep 1; do
             case $(own_state) in
@@ -204,7 +195,7 @@ data:
             joining | refused*is\ not\ a\ member*)
                 if cluster=$(members) && ! is_listed "$cluster" && is_wanted; then add; fi
                 ;;
-            refused*different\ data\ directory* | refused*known\ with\ another\ disk*)
+            refused*different\ data\ directory*)
                 say "replacing $name, which has lost its data"
                 cli cluster replace "$name"
                 ;;
@@ -417,7 +408,7 @@ spec:
               app.kubernetes.io/instance: "rukun"
       containers:
         - name: rukund
-          image: "rukun:0.8.0"
+          image: "rukun:0.9.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

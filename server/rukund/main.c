@@ -79,8 +79,6 @@ int main(int argc, char **argv)
         rk_config_fini(&config);
         return 2;
     }
-    if (config.action == RK_CONFIG_RUN || config.action == RK_CONFIG_CHECK)
-        rk_config_warn_deprecated(&config, rk_stderr());
     switch (config.action) {
     case RK_CONFIG_RUN:
         if (has_secrets(&config)) rk_hide_memory();

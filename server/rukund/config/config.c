@@ -40,16 +40,10 @@ static enum rk_status unknown_setting(struct loading *loading, const char *name)
     const char *nearest = rk_setting_nearest(name);
     rk_hide_value(name);
     if (nearest == NULL)
-        return fail(loading, RK_EINVAL, "unknown setting \"%.64s\" (%s)", name,
-                    loading->source);
+        return fail(loading, RK_EINVAL, "unknown setting \"%.64s\"; see rukund --help (%s)",
+                    name, loading->source);
     return fail(loading, RK_EINVAL, "unknown setting \"%.64s\"; did you mean \"%s\"? (%s)",
                 name, nearest, loading->source);
-}
-
-/* The name under which the setting was last given. */
-static const char *name_of(const struct loading *loading, const struct rk_setting *row)
-{
-    return rk_setting_name(row, loading->config->origins[row - rk_settings].is_deprecated);
 }
 
 static bool parse_switch(bool *out, const char *text)
@@ -89,12 +83,12 @@ static enum rk_status set_uint(struct loading *loading, const struct rk_setting 
     uint64_t number = 0;
     const char *wanted = parse_uint(&number, row, text);
     if (wanted != NULL)
-        return fail(loading, RK_EINVAL, "%s: must be %s (%s)", name_of(loading, row),
-                    wanted, loading->source);
+        return fail(loading, RK_EINVAL, "%s: must be %s (%s)", row->name, wanted,
+                    loading->source);
     if (number < row->min || number > row->max)
-        return fail(loading, RK_EINVAL, "%s: must be between %llu and %llu (%s)",
-                    name_of(loading, row), (unsigned long long)row->min,
-                    (unsigned long long)row->max, loading->source);
+        return fail(loading, RK_EINVAL, "%s: must be between %llu and %llu (%s)", row->name,
+                    (unsigned long long)row->min, (unsigned long long)row->max,
+                    loading->source);
     *field = number;
     return RK_OK;
 }
@@ -136,7 +130,7 @@ static enum rk_status set_text(struct loading *loading, const struct rk_setting 
         return fail(loading, RK_EINVAL,
                     "%s: the value must not contain control characters or both kinds of "
                     "quotes, or start or end with a space (%s)",
-                    name_of(loading, row), loading->source);
+                    row->name, loading->source);
     }
     memmove(copy, value, strlen(value) + 1);
     rk_free(*field);
@@ -144,19 +138,13 @@ static enum rk_status set_text(struct loading *loading, const struct rk_setting 
     return RK_OK;
 }
 
-/* Stores the word of the current name, whichever name was given. */
 static enum rk_status set_choice(struct loading *loading, const struct rk_setting *row,
                                  char **field, const char *text)
 {
-    const char *words =
-        rk_setting_words(row, loading->config->origins[row - rk_settings].is_deprecated);
-    struct rk_slice word = rk_setting_translate(text, words, row->words);
-    char stored[RK_SETTING_NAME_SIZE];
-    if (word.size == 0)
-        return fail(loading, RK_EINVAL, "%s: must be one of %s (%s)", name_of(loading, row),
-                    words, loading->source);
-    (void)snprintf(stored, sizeof(stored), "%.*s", (int)word.size, (const char *)word.data);
-    return set_text(loading, row, field, stored);
+    if (!rk_setting_has_word(row, text))
+        return fail(loading, RK_EINVAL, "%s: must be one of %s (%s)", row->name, row->words,
+                    loading->source);
+    return set_text(loading, row, field, text);
 }
 
 static enum rk_status set_value(struct loading *loading, const struct rk_setting *row,
@@ -164,12 +152,12 @@ static enum rk_status set_value(struct loading *loading, const struct rk_setting
 {
     char *base = (char *)loading->config;
     void *field = base + row->offset;
-    loading->config->origins[row - rk_settings].source = loading->source;
+    loading->config->sources[row - rk_settings] = loading->source;
     switch (row->kind) {
     case RK_SETTING_UINT: return set_uint(loading, row, field, text);
     case RK_SETTING_SWITCH:
         if (parse_switch(field, text)) return RK_OK;
-        return fail(loading, RK_EINVAL, "%s: must be on or off (%s)", name_of(loading, row),
+        return fail(loading, RK_EINVAL, "%s: must be on or off (%s)", row->name,
                     loading->source);
     case RK_SETTING_CHOICE: return set_choice(loading, row, field, text);
     case RK_SETTING_TEXT: break;
@@ -212,40 +200,22 @@ static enum rk_status check_former_folder(struct loading *loading, const char *t
                 former, folder, loading->source);
 }
 
-/* Records which of its names a setting was given under. Only a flag can be repeated, so
- * that a wrapper can override the flags before its own. */
-static enum rk_status take_name(struct loading *loading, const struct rk_setting *row,
-                                const char *name, enum rk_value_place place)
-{
-    struct rk_config_origin *origin = &loading->config->origins[row - rk_settings];
-    bool is_deprecated = !rk_setting_is_name(row->name, name);
-    bool is_repeated = strcmp(origin->source, loading->source) == 0;
-    if (is_repeated && origin->is_deprecated != is_deprecated)
-        return fail(loading, RK_EINVAL,
-                    "%s and %s are the same setting; remove one of them (%s)", row->name,
-                    rk_setting_name(row, true), loading->source);
-    if (is_repeated && place != RK_VALUE_OF_FLAG)
-        return fail(loading, RK_EINVAL, "%s: is set twice; remove one of them (%s)",
-                    name_of(loading, row), loading->source);
-    origin->is_deprecated = is_deprecated;
-    return RK_OK;
-}
-
 /* A value as a person typed it. */
 static enum rk_status take_typed(struct loading *loading, const struct rk_setting *row,
-                                 const char *name, const char *typed,
-                                 enum rk_value_place place)
+                                 const char *typed, enum rk_value_place place)
 {
     char why[RK_CONFIG_WHY_MAX];
-    enum rk_status status = take_name(loading, row, name, place);
-    if (status != RK_OK) return status;
+    /* Only a flag can be repeated, so that a wrapper can override those before its own. */
+    if (place != RK_VALUE_OF_FLAG &&
+        strcmp(loading->config->sources[row - rk_settings], loading->source) == 0)
+        return fail(loading, RK_EINVAL, "%s: is set twice; remove one of them (%s)",
+                    row->name, loading->source);
     char *copy = rk_strdup(typed);
     if (copy == NULL) return fail(loading, RK_ENOMEM, "out of memory");
     char *value = copy;
-    status = rk_value_clean(&value, place, why);
+    enum rk_status status = rk_value_clean(&value, place, why);
     if (status != RK_OK)
-        (void)fail(loading, status, "%s: %s (%s)", name_of(loading, row), why,
-                   loading->source);
+        (void)fail(loading, status, "%s: %s (%s)", row->name, why, loading->source);
     if (status == RK_OK && strcmp(row->name, "data") == 0)
         status = check_former_folder(loading, typed, value);
     if (status == RK_OK) status = set_value(loading, row, value);
@@ -264,7 +234,7 @@ static enum rk_status take_line(void *context, uint32_t line, const char *sectio
                     section);
     const struct rk_setting *row = rk_setting_find(name);
     if (row == NULL) return unknown_setting(loading, name);
-    return take_typed(loading, row, name, value, RK_VALUE_OF_FILE);
+    return take_typed(loading, row, value, RK_VALUE_OF_FILE);
 }
 
 static enum rk_status load_file(struct loading *loading, const char *path)
@@ -303,10 +273,9 @@ static enum rk_status load_environment(struct loading *loading, char *const *env
         const struct rk_setting *row = rk_setting_find(name);
         if (row == NULL) continue;
         bool is_in_file =
-            strcmp(loading->config->origins[row - rk_settings].source, "file") == 0 &&
+            strcmp(loading->config->sources[row - rk_settings], "file") == 0 &&
             has_text(loading->config, row);
-        enum rk_status status =
-            take_typed(loading, row, name, equals + 1, RK_VALUE_OF_VARIABLE);
+        enum rk_status status = take_typed(loading, row, equals + 1, RK_VALUE_OF_VARIABLE);
         if (status != RK_OK) return status;
         /* Compose and shells expand an unset variable to nothing. Only for `sqs` is that a
          * documented value. */
@@ -405,7 +374,7 @@ static enum rk_status walk_flags(struct loading *loading, int argc, char *const 
         if (row == NULL) rk_hide_value(argv[i]);
         if (row == NULL) return unknown_setting(loading, name);
         if (config_path != NULL) continue;
-        status = take_typed(loading, row, name, value, RK_VALUE_OF_FLAG);
+        status = take_typed(loading, row, value, RK_VALUE_OF_FLAG);
         if (status != RK_OK) return status;
     }
     return RK_OK;
@@ -570,8 +539,8 @@ enum rk_status rk_config_load(struct rk_config *config, int argc, char *const *a
     const char *path = NULL;
     memset(config, 0, sizeof(*config));
     error[0] = '\0';
-    config->origins = rk_calloc(rk_setting_count, sizeof(*config->origins));
-    if (config->origins == NULL) return fail(&loading, RK_ENOMEM, "out of memory");
+    config->sources = rk_calloc(rk_setting_count, sizeof(*config->sources));
+    if (config->sources == NULL) return fail(&loading, RK_ENOMEM, "out of memory");
     enum rk_status status = set_defaults(&loading);
     if (status != RK_OK) return status;
 
@@ -601,8 +570,8 @@ void rk_config_fini(struct rk_config *config)
         rk_free(*owned);
         *owned = NULL;
     }
-    rk_free(config->origins);
-    config->origins = NULL;
+    rk_free(config->sources);
+    config->sources = NULL;
 }
 
 enum rk_placement_setting rk_config_placement(const struct rk_config *config)

@@ -29,12 +29,6 @@ struct rk_config_peer {
     char peer[RK_ADDRESS_MAX];
 };
 
-/* Where the value of a setting came from. */
-struct rk_config_origin {
-    const char *source; /* "default", "file", "environment" or "flag" */
-    bool is_deprecated; /* given under the name of RK_DEPRECATED */
-};
-
 struct rk_config {
 #define RK_TEXT(field, name, fallback, arg, help)           char *field;
 #define RK_UINT(field, name, fallback, min, max, arg, help) uint64_t field;
@@ -46,7 +40,8 @@ struct rk_config {
 #undef RK_SWITCH
 #undef RK_CHOICE
     enum rk_config_action action;
-    struct rk_config_origin *origins;               /* one per setting; owned */
+    /* For each setting: "default", "file", "environment" or "flag". The array is owned. */
+    const char **sources;
     struct rk_config_peer nodes[RK_HOST_PEERS_MAX]; /* parsed peers */
     uint32_t node_count;
 };
@@ -64,8 +59,6 @@ RK_MUST_CHECK enum rk_status rk_config_check_variables(char *const *environment,
 /* Why a node without data must not start with these `peers`, or NULL. A node with data
  * takes its members from there. */
 const char *rk_config_bootstrap_error(const struct rk_config *config);
-/* Prints a line for each setting that was given under its deprecated name. */
-void rk_config_warn_deprecated(const struct rk_config *config, FILE *out);
 
 enum rk_placement_setting rk_config_placement(const struct rk_config *config);
 

@@ -11,7 +11,7 @@ _Static_assert(RK_MEMBERS_NODES_MAX == 7, "the message below has this number");
 
 static const char *source_of(const struct rk_config *config, const char *setting)
 {
-    return config->origins[rk_setting_find(setting) - rk_settings].source;
+    return config->sources[rk_setting_find(setting) - rk_settings];
 }
 
 /* A member that is rebuilt without its list of peers would start as another cluster, and

@@ -19,9 +19,7 @@ bool rk_setting_is_name(const char *name, const char *typed)
 const struct rk_setting *rk_setting_find(const char *name)
 {
     for (size_t i = 0; i < rk_setting_count; i++)
-        if (rk_setting_is_name(rk_settings[i].name, name) ||
-            rk_setting_is_name(rk_setting_name(&rk_settings[i], true), name))
-            return &rk_settings[i];
+        if (rk_setting_is_name(rk_settings[i].name, name)) return &rk_settings[i];
     return NULL;
 }
 
@@ -112,7 +110,7 @@ enum rk_status rk_config_check_variables(char *const *environment,
             const char *nearest = rk_setting_nearest(name);
             (void)snprintf(error, RK_CONFIG_ERROR_MAX, "%.*s: unknown setting; %s%s%s",
                            size, variable, nearest != NULL ? "did you mean \"" : "",
-                           nearest != NULL ? nearest : "unset the variable",
+                           nearest != NULL ? nearest : "see rukund --help",
                            nearest != NULL ? "\"?" : "");
             return RK_EINVAL;
         }
@@ -127,17 +125,4 @@ enum rk_status rk_config_check_variables(char *const *environment,
         }
     }
     return RK_OK;
-}
-
-void rk_config_warn_deprecated(const struct rk_config *config, FILE *out)
-{
-    for (size_t i = 0; i < rk_setting_count; i++) {
-        const struct rk_setting *row = &rk_settings[i];
-        if (!config->origins[i].is_deprecated) continue;
-        (void)fprintf(out, "rukund: the setting %s is deprecated (%s); use %s",
-                      rk_setting_name(row, true), config->origins[i].source, row->name);
-        if (rk_setting_words(row, true) != row->words)
-            (void)fprintf(out, ", with %s for %s", row->words, rk_setting_words(row, true));
-        (void)fputc('\n', out);
-    }
 }

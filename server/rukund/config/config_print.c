@@ -87,25 +87,20 @@ void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool ha
         const char *base = (const char *)config;
         const void *field = base + rk_settings[i].offset;
         bool is_hidden = false;
-        const struct rk_config_origin *origin = &config->origins[i];
-        rk_buf_printf(out,
-                      "%s = ", rk_setting_name(&rk_settings[i], origin->is_deprecated));
+        rk_buf_printf(out, "%s = ", rk_settings[i].name);
         if (rk_settings[i].kind == RK_SETTING_UINT)
             rk_buf_printf(out, "%llu", (unsigned long long)*(const uint64_t *)field);
         else if (rk_settings[i].kind == RK_SETTING_SWITCH)
             rk_buf_append_string(out, *(const bool *)field ? "on" : "off");
         else if (rk_settings[i].kind == RK_SETTING_CHOICE)
-            rk_buf_append_slice(
-                out, rk_setting_translate(
-                         *(char *const *)field, rk_settings[i].words,
-                         rk_setting_words(&rk_settings[i], origin->is_deprecated)));
+            rk_buf_append_string(out, *(char *const *)field);
         else if (has_secrets)
             print_text(out, *(char *const *)field);
         else if (may_be_secret(config, field))
             rk_buf_append_string(out, "(no such file)");
         else
             is_hidden = print_hidden(out, *(char *const *)field);
-        rk_buf_printf(out, " ; %s%s\n", origin->source,
+        rk_buf_printf(out, " ; %s%s\n", config->sources[i],
                       is_hidden ? ", password hidden" : "");
     }
 }

@@ -27,7 +27,7 @@ enum rk_status rk_config_standalone_sqs(struct rk_config *config)
 {
     char text[RK_ADDRESS_MAX];
     struct rk_address address;
-    const char *source = config->origins[rk_setting_find("sqs") - rk_settings].source;
+    const char *source = config->sources[rk_setting_find("sqs") - rk_settings];
     if (!config->insecure || strcmp(source, "default") != 0 ||
         !rk_config_standalone_peer(text, config) ||
         rk_address_parse(&address, config->http) != RK_OK)

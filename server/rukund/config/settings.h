@@ -33,12 +33,8 @@ extern const uint32_t rk_setting_count;
 
 enum { RK_SETTING_NAME_SIZE = 64 };
 
-/* With is_deprecated, the former name and words, if the setting has any. */
-const char *rk_setting_name(const struct rk_setting *row, bool is_deprecated);
-const char *rk_setting_words(const struct rk_setting *row, bool is_deprecated);
-/* The word of the list `to` at the position of `word` in the list `from`; empty if absent.
- */
-struct rk_slice rk_setting_translate(const char *word, const char *from, const char *to);
+/* Whether the word is one of the choices of this setting. */
+bool rk_setting_has_word(const struct rk_setting *row, const char *word);
 
 /* Masks a secret that does not belong in this setting in all later output. */
 void rk_setting_hide(const struct rk_setting *row, const char *value);

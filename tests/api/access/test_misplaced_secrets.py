@@ -54,7 +54,7 @@ def check_settings(names, source, folder, values=VALUES):
 
 @pytest.mark.parametrize("source", ["flag", "variable", "file"])
 def test_each_kind_of_setting(source, tmp_path):
-    check_settings(["engine", "admin-token", "peers", "name", "groups"], source, tmp_path)
+    check_settings(["engine", "admin-token-file", "peers", "name", "groups"], source, tmp_path)
 
 
 @pytest.mark.full

@@ -63,14 +63,20 @@ def test_help_fits_100_columns():
 def test_aliases(shell):
     key = shell.name()
     assert shell.say("rukun", "cache", "incr", key, "2") == "2"
-    assert shell.say("rukun", "cluster", "status", "--output", "json").startswith("{")
+    assert shell.say("rukun", "cluster", "info", "--output", "json").startswith("{")
     manual = run("rukun", "man", "--markdown")
     assert "Alias: `cache incr`." in manual
-    for deprecated in "force-release", "transfer-leader", "--folder", "--callers", "--interval":
-        assert deprecated not in manual
-        assert deprecated in pathlib.Path(ROOT, "CHANGELOG.md").read_text()
-    assert "rukun lock break" in run("rukun", "lock", "force-release", "--help")
-    assert shell.run("rukun", "bench", "--for", "1ms", "--callers", "1").returncode == 0
+
+
+@pytest.mark.parametrize("line", [
+    "lock force-release l", "queue status 1", "cluster status", "cluster transfer-leader n1",
+    "top --interval 1s", "bench --callers 1", "bench --for 1s", "queue configure q --bytes-max 1MB",
+    "queue consume q --visibility-timeout 1s", "token rotate t --overlap 1s",
+    "snapshot restore f --data-dir d", "certs list --folder d"])
+def test_a_removed_name_is_rejected_and_has_an_upgrade_step(line):
+    assert "rukun: unknown " in run("rukun", *line.split(), code=64)
+    name = next((word for word in line.split() if word.startswith("--")), " ".join(line.split()[:2]))
+    assert f"`{name}`" in pathlib.Path(ROOT, "CHANGELOG.md").read_text()
 
 
 def test_help_of_other_commands():

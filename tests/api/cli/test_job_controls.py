@@ -24,7 +24,7 @@ def consume(shell, topic):
 def test_the_exit_code_of_a_wait_tells_how_the_job_ended(shell, topic, verb, state, code):
     message = publish(shell, topic)
     waiting = shell.start("rukun", "queue", "job", message, "--wait", "1h")
-    early = shell.run("rukun", "queue", "status", message, "--wait", "50ms")
+    early = shell.run("rukun", "queue", "job", message, "--wait", "50ms")
     assert early.returncode == 75 and "ready" in early.stdout
     shell.say("rukun", "queue", verb, consume(shell, topic))
     returned, output, _ = finish(waiting)

@@ -49,7 +49,7 @@ def test_a_misspelled_setting_is_rejected(tmp_path: pathlib.Path) -> None:
 
 
 def test_the_prefix_of_the_clients_is_rejected(tmp_path: pathlib.Path) -> None:
-    for name in DEFAULTS.keys() - {"cluster"} | {"config", "admin-token"}:
+    for name in DEFAULTS.keys() - {"cluster"} | {"config"}:
         wrong = variable(name, "RUKUN_")
         assert_rejected(check(tmp_path, "", **{wrong: "1"}), wrong, variable(name))
 

@@ -99,17 +99,11 @@ def test_a_setting_arrives_as_meant(render, name, typed, meant):
     assert settings[name.replace("_", "-")] == meant
 
 
-def test_both_names_of_a_setting(render, template):
-    for released, standard in (("max-strangers: 7", "max-unauthenticated-connections: 7"),
-                               ("tls-clients: named", "tls-client-auth: required"),
-                               ("open-metrics: true", "public_metrics: true")):
-        name = standard.split(":")[0].replace("_", "-")
-        one, other = (settings_of(render(f"{{{SECURED}, settings: {{{line}}}}}"))
-                      for line in (released, standard))
-        assert one == other and one[name] != settings_of(render(f"{{{SECURED}}}"))[name]
-        done = template(f"{{{SECURED}, settings: {{{released}, {standard}}}}}")
-        assert done.returncode != 0 and "are the same setting" in done.stderr
-    for line, cause in (("tls-client-auth: named", "one of optional, required"),
+def test_wrong_names_and_words_of_settings(template):
+    assert template("settings: {max-strangers: null}").returncode == 0  # as in the upgrade guide
+    for line, cause in (("max-strangers: 7", "unknown rukund setting"),
+                        ("tls-clients: named", "unknown rukund setting"),
+                        ("tls-client-auth: named", "one of optional, required"),
                         ("admin-token-file: /x", "the chart sets this")):
         assert cause in template(f"settings: {{{line}}}").stderr
 

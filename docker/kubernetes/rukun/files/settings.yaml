@@ -18,20 +18,20 @@ heartbeat-ms: {"kind": "uint", "default": "100", "min": "5", "max": "10000", "un
 leader-placement: {"kind": "choice", "words": ["auto", "together", "spread"]}
 leader-spread-percent: {"kind": "uint", "default": "80", "min": "1", "max": "100", "unit": "N"}
 forward: {"kind": "switch"}
-min-fencing-token: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N", "deprecated": "fence-floor"}
+min-fencing-token: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N"}
 memory-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES"}
-disk-reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "reserve-bytes"}
-snapshot-threshold-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "snapshot-bytes"}
-snapshot-verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S", "deprecated": "verify-seconds"}
+disk-reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES"}
+snapshot-threshold-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES"}
+snapshot-verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S"}
 max-body-bytes: {"kind": "uint", "default": "8388608", "min": "65536", "max": "16777216", "unit": "BYTES"}
 max-value-bytes: {"kind": "uint", "default": "1048576", "min": "1024", "max": "3145728", "unit": "BYTES"}
 max-header-bytes: {"kind": "uint", "default": "16384", "min": "1024", "max": "1048576", "unit": "BYTES"}
 max-connections: {"kind": "uint", "default": "10000", "min": "10", "max": "1000000", "unit": "N"}
 max-in-flight: {"kind": "uint", "default": "1024", "min": "1", "max": "65536", "unit": "N"}
-auth-mode: {"kind": "choice", "words": ["auto", "optional", "required"], "deprecated": "tokens"}
-admin-token-file: {"kind": "text", "deprecated": "admin-token"}
+auth-mode: {"kind": "choice", "words": ["auto", "optional", "required"]}
+admin-token-file: {"kind": "text"}
 sqs-key-file: {"kind": "text"}
-max-unauthenticated-connections: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N", "deprecated": "max-strangers"}
+max-unauthenticated-connections: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N"}
 allowed-hosts: {"kind": "text"}
 insecure: {"kind": "switch"}
 tls: {"kind": "choice", "words": ["auto", "off", "prefer", "require"]}
@@ -39,7 +39,7 @@ tls-cert: {"kind": "text"}
 tls-key: {"kind": "text"}
 tls-ca: {"kind": "text"}
 tls-crl: {"kind": "text"}
-tls-client-auth: {"kind": "choice", "words": ["optional", "required"], "deprecated": "tls-clients", "deprecatedWords": ["any", "named"]}
+tls-client-auth: {"kind": "choice", "words": ["optional", "required"]}
 tls-peer-cert: {"kind": "text"}
 tls-peer-key: {"kind": "text"}
 tls-peer-ca: {"kind": "text"}
@@ -47,10 +47,10 @@ engine: {"kind": "choice", "words": ["embedded", "redis"]}
 redis-url: {"kind": "text"}
 redis-durability: {"kind": "choice", "words": ["checked", "unchecked"]}
 redis-maxmemory: {"kind": "uint", "default": "0", "min": "0", "max": "1125899906842624", "unit": "BYTES"}
-redis-local-cache-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES", "deprecated": "lru-bytes"}
-redis-lock-grace-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS", "deprecated": "redis-hold-ms"}
+redis-local-cache-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES"}
+redis-lock-grace-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS"}
 log-level: {"kind": "choice", "words": ["debug", "info", "warn", "error"]}
 log-format: {"kind": "choice", "words": ["text", "json"]}
-public-metrics: {"kind": "switch", "deprecated": "open-metrics"}
-metrics-max-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N", "deprecated": "metrics-names"}
-metrics-max-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N", "deprecated": "metrics-clients"}
+public-metrics: {"kind": "switch"}
+metrics-max-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N"}
+metrics-max-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N"}

@@ -64,18 +64,13 @@ that follow from other values. A mistake fails here instead of in a pod that can
 {{- $text }}
 {{- end }}
 
-{{- /* .Values.settings as YAML, with checked names and values. A setting with a deprecated name
-is stored under its current one. */}}
+{{- /* .Values.settings as YAML, with checked names and values. null removes a setting. */}}
 {{- define "rukun.givenSettings" -}}
 {{- $table := .Files.Get "files/settings.yaml" | fromYaml }}
-{{- $current := dict }}
-{{- range $name, $row := $table }}{{ if $row.deprecated }}{{ $_ := set $current $row.deprecated $name }}{{ end }}{{ end }}
 {{- $given := dict }}
-{{- $givenAs := dict }}
 {{- range $typed, $value := .Values.settings }}
-  {{- $spelt := $typed | lower | replace "_" "-" }}
-  {{- $name := get $current $spelt | default $spelt }}
-  {{- if not (hasKey $table $name) }}
+  {{- $name := $typed | lower | replace "_" "-" }}
+  {{- if not (or (hasKey $table $name) (kindIs "invalid" $value)) }}
     {{- fail (printf "settings.%s: unknown rukund setting; see docs/reference/configuration.md" $typed) }}
   {{- end }}
   {{- if regexMatch "^(name|http|rpc|peers?|advertise-.*|admin-token-file|tls-(cert|key|ca))$" $name }}
@@ -85,17 +80,7 @@ is stored under its current one. */}}
     {{- fail (printf "settings.%s: the chart sets this; use sqs.enabled and sqs.keySecret" $typed) }}
   {{- end }}
   {{- if not (kindIs "invalid" $value) }}
-    {{- $row := get $table $name }}
-    {{- if ne (get $givenAs $name | default $spelt) $spelt }}
-      {{- fail (printf "settings.%s and settings.%s are the same setting; remove one of them" $name $row.deprecated) }}
-    {{- end }}
-    {{- $_ := set $givenAs $name $spelt }}
-    {{- $text := include "rukun.text" $value }}
-    {{- if and (ne $spelt $name) $row.deprecatedWords }}
-      {{- $word := include "rukun.setting" (list $spelt (dict "kind" "choice" "words" $row.deprecatedWords) $text) }}
-      {{- range $i, $one := $row.deprecatedWords }}{{ if eq $one $word }}{{ $text = index $row.words $i }}{{ end }}{{ end }}
-    {{- end }}
-    {{- $_ := set $given $name (include "rukun.setting" (list $spelt $row $text)) }}
+    {{- $_ := set $given $name (include "rukun.setting" (list $name (get $table $name) (include "rukun.text" $value))) }}
   {{- end }}
 {{- end }}
 {{- toYaml $given }}
