@@ -268,7 +268,6 @@ OUT(rukun_near)
 %nothread rukun_delivery_encoding;
 %nothread rukun_delivery_keepalive;
 %nothread rukun_delivery_alone;
-%nothread rukun_delivery_last_attempt;
 %nothread rukun_keepalive_check;
 %nothread rukun_keepalive_stop_after;
 %nothread rukun_deadline_use;

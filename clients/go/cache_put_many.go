@@ -11,9 +11,7 @@ import (
 )
 
 const (
-	// putBatchVersion is the machine version from which cache.put takes entries.
-	putBatchVersion = 25
-	putBatchBytes   = 1 << 20
+	putBatchBytes = 1 << 20
 	// The requests of PutMany that are in flight together share an fsync.
 	putWindow      = 256
 	putWindowBytes = 8 << 20
@@ -41,7 +39,7 @@ func (c *Cache) PutMany(ctx context.Context, entries map[string]any, options ...
 
 	p := putting{cache: c, options: o, versions: make(map[string]int64, len(puts))}
 	isPlain := o.IfVersion == nil && !o.IfAbsent && o.Fence == 0 && o.FenceName == ""
-	if isPlain && c.client.cluster.HasVersion(putBatchVersion) {
+	if isPlain {
 		p.sendAll(ctx, puts, batchMax)
 	}
 	// An entry that no batch has stored gets its own request, whose error explains why.

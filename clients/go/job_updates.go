@@ -23,9 +23,6 @@ func (q *Queue) Updates(ctx context.Context, id string, receive func(api.QueueJo
 			return err
 		}
 		revision := status.Revision
-		if revision == "" {
-			return newError(ErrUnsupported, "the node reports no revision; upgrade all nodes")
-		}
 		hasChanged := func(job api.QueueJobResponse) bool { return job.Revision != revision }
 		status, err = awaitEnd(ctx, q.client, Forever, hasChanged, func(waitMs int64) api.Request {
 			return &api.QueueJobRequest{Topic: q.topic, ID: id, WaitMs: &waitMs, AfterRevision: revision}

@@ -110,11 +110,11 @@ func TestProgressResultAndReason(t *testing.T) {
 		job = takeOne(ctx, queue)
 	}
 	must(t, job.Progress(ctx, 0))
-	status := ok(queue.Job(ctx, job.MessageID))
+	status := ok(queue.Status(ctx, job.MessageID))
 	equal(t, status.Progress.String(), "0")
 	equal(t, status.Reason, "\uFFFD\\x00"+strings.Repeat("é", 507)+"...")
 	must(t, job.Ack(ctx, rukun.AckOptions{Result: false}))
-	equal(t, ok(queue.Job(ctx, job.MessageID)).Result.String(), "false")
+	equal(t, ok(queue.Status(ctx, job.MessageID)).Result.String(), "false")
 }
 
 func TestPeekAndRedriveFollowPages(t *testing.T) {
@@ -144,7 +144,7 @@ func TestSeveralTopicsTakeTurns(t *testing.T) {
 	jobs := ok(consumer.Take(ctx, rukun.TakeOptions{Max: 2}))
 	equal(t, map[string]string{jobs[0].Topic: jobs[0].Data.String(), jobs[1].Topic: jobs[1].Data.String()},
 		map[string]string{first.Topic(): "1", second.Topic(): "3"})
-	equal(t, ok(first.Job(ctx, jobs[0].ID)).Consumer, "both")
+	equal(t, ok(first.Status(ctx, jobs[0].ID)).Consumer, "both")
 }
 
 func TestOutboxShowsCopiesForAFullSubscriber(t *testing.T) {

@@ -36,13 +36,11 @@ local function batches_of(self, entries, shared, is_raw)
     return batches
 end
 
--- A cluster that is being upgraded rejects a batch with one of these.
-local asks_for_singles = options_of.set("invalid", "unsupported")
-
 -- An entry that the batch has not stored gets its own request, whose error explains why.
 local function put_batch(self, batch, versions, options)
     local response, message, code, details = self:call("cache.put", { entries = batch })
-    if not response and not asks_for_singles[code] then return nil, message, code, details end
+    -- A value can be nested too deeply only inside a batch.
+    if not response and code ~= "invalid" then return nil, message, code, details end
     for _, result in ipairs(response and response.results or {}) do
         versions[result.key] = result.version
     end

@@ -242,9 +242,6 @@ end
 
 -- The status after `last`, nothing if the job is gone, or nil, message, code, details.
 local function next_update(queue, id, last, ends, now)
-    if not last.revision then
-        return nil, "updates: the node reports no revision; upgrade all nodes", "unsupported"
-    end
     local function has_changed(status) return status.revision ~= last.revision end
     local fields = { topic = queue.topic, id = id, after_revision = last.revision }
     local status, message, code, details =
@@ -478,6 +475,13 @@ function jobs.follow_ups(options, convert)
     end
     for i = 1, count do items[i] = convert(check(given[i], follow_up_known)) end
     return items[1] and items
+end
+
+--- An empty class for jobs. A removed field raises an error, because nil would read as false.
+function jobs.new_job_class()
+    return setmetatable({}, { __index = function(_, key)
+        if key == "last_attempt" then error("job.last_attempt was removed; use job.is_final", 2) end
+    end })
 end
 
 return jobs

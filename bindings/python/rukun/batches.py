@@ -17,8 +17,6 @@ _WINDOW = 256
 _WINDOW_BYTES = 8 << 20
 _KEYS_MAX = 1000  # of one request
 _REQUEST_BYTES = 1 << 20
-#: The machine version from which `cache.put` takes `entries`.
-_BATCH_VERSION = 25
 #: A larger value gets its own request, which copies it less often.
 _BATCHED_BYTES_MAX = 16 << 10
 
@@ -45,9 +43,9 @@ class Batch:
         self._entries = {key: encode(value) for key, value in entries.items()}
         self._versions: dict[str, int] = {}
 
-    def windows(self, client: Any) -> Iterator[list[Request]]:
+    def windows(self) -> Iterator[list[Request]]:
         """An entry that no batch has stored gets its own request, whose error explains why."""
-        if len(self._entries) > 1 and _rukun.client_machine_version(client) >= _BATCH_VERSION:
+        if len(self._entries) > 1:
             yield from _windows(self._batches())
         if len(self._versions) < len(self._entries):
             yield from _windows(
@@ -142,7 +140,7 @@ def _run(client: Any,
 
 def put_all(client: Any, batch: Batch) -> dict[str, int]:
     """Writes the batch and blocks until it is done."""
-    for window, outcomes in _run(client, batch.windows(client)):
+    for window, outcomes in _run(client, batch.windows()):
         batch.record(window, outcomes)
     return batch.versions()
 

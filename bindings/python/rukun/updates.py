@@ -41,8 +41,6 @@ class Updates:
             self._last = yield "queue.job", self._key
         elif self._last["state"] in ENDED_STATES:
             return None
-        elif "revision" not in self._last:
-            raise errors.Unsupported("updates: the node reports no revision; upgrade all nodes")
         else:
             try:
                 with waits.awaiting(self._key["id"]):

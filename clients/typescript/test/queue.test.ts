@@ -87,10 +87,10 @@ describe("queues, schedules, limiters and quotas", () => {
     const id = await queue.publish(1);
     const [job] = await queue.take();
     await job.progress(0.5);
-    assert.equal((await queue.job(id)).progress, 0.5);
+    assert.equal((await queue.status(id)).progress, 0.5);
     await assert.rejects(job.ack({ result: NaN }), { code: "invalid" });
     await job.ack({ result: false, publish: { topic: next.topic, data: 2n ** 63n, priority: 4 } });
-    assert.equal((await queue.job(id)).result, false);
+    assert.equal((await queue.status(id)).result, false);
     const [followUp] = await next.take({ waitMs: 8000 });
     assert.deepEqual([followUp.data, followUp.priority], [2n ** 63n, 4]);
   });

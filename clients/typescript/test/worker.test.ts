@@ -50,8 +50,8 @@ describe("worker", () => {
     stop.abort();
     await running;
     assert.deepEqual(failed, [["RangeError: boom", "throw"]]);
-    assert.match((await queue.job(ids[0])).reason ?? "", /^RangeError: boom\n.*worker\.test/);
-    assert.equal((await queue.job(ids[1])).state, "dead");
+    assert.match((await queue.status(ids[0])).reason ?? "", /^RangeError: boom\n.*worker\.test/);
+    assert.equal((await queue.status(ids[1])).state, "dead");
   });
 
   it("does not ack a job whose handler has caught the failure of a nack or an ack", async () => {

@@ -207,7 +207,8 @@ def test_django_tasks(roles: Roles, monkeypatch: pytest.MonkeyPatch) -> None:
 
     id = add.enqueue(1, b=2).id
     assert messages(roles, f"{name}:default") == [roles.admin.cache(name).get(id)] == [
-        RECORD | {"id": id, "enqueued_at": ANY}]
+        {name: value for name, value in RECORD.items() if name != "attempts_before_redrive"}
+        | {"id": id, "enqueued_at": ANY}]
     roles.admin.queue(f"{name}:default").publish(RECORD)
     call_command("rukun_worker", "--burst", "--backend=worker")
     finished = roles.admin.cache(name).get(RECORD["id"])

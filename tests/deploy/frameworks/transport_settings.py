@@ -80,5 +80,5 @@ def test_an_old_sdk_is_rejected(adapter, monkeypatch):
     monkeypatch.setattr(rukun, "__version__", "0.10.0")
     importlib.reload(check)
     monkeypatch.setattr(rukun, "__version__", "0.6.0")
-    with pytest.raises(ImportError, match=f"{adapter} needs version 0.7.0 .* found 0.6.0"):
+    with pytest.raises(ImportError, match=f"{adapter} needs version 0.8.0 .* found 0.6.0"):
         importlib.reload(check)

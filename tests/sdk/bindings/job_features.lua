@@ -122,8 +122,9 @@ function tests.search_and_suspects(client, name)
     same({ #found, found[1].message }, { 1, "Order 42" })
     local first = assert(queue:take({ wait = 30, visibility = 0.1 }))[1]
     local second = next_job(queue)
-    same({ first.alone, first.last_attempt, second.alone, second.last_attempt },
+    same({ first.alone, first.is_final, second.alone, second.is_final },
          { false, false, true, true })
+    assert(select(2, pcall(function() return second.last_attempt end)):find("use job.is_final"))
     assert(not pcall(second.snooze, second))
     assert(not pcall(second.ack, second, nil,
                      { publish = { { topic = "a", data = 1 }, b = { topic = "b", data = 2 } } }))

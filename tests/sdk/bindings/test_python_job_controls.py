@@ -155,7 +155,7 @@ def test_a_suspect_stops_the_other_topics(client, topic):
     queue.publish(1)
     for attempt in 1, 2, 3:
         [job] = queue.take(visibility=0.1 if attempt < 3 else 600, wait=60)
-        assert (job.alone, job.last_attempt) == (attempt == 3, False)
+        assert (job.alone, job.is_final) == (attempt == 3, False)
     job.release()
     order = []
 

@@ -136,7 +136,7 @@ def test_a_suspect_starts_beside_one_that_waits_for_it() -> None:
 
 
 def test_a_last_attempt_is_not_held_while_other_jobs_finish() -> None:
-    worker, last = Worker(2), job(alone=True, last_attempt=True)
+    worker, last = Worker(2), job(alone=True, is_final=True)
     worker.go([job()])
     assert worker.go([last]) == postponed(last, 0)
     assert worker.go() == Wait(4) and worker.go(after=4) == Fetch({"b"}, 1, 0)

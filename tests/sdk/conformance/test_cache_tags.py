@@ -130,14 +130,3 @@ def test_an_entry_that_a_batch_rejects_fails_the_call(sdk: Sdk) -> None:
     proxy.script("cache.put", Intercept(receive))
     error = client.start("cache.put_many", cache=cache, **put_many({"a": 1, "b": 2})).error()
     assert (error.code, error.outcome) == ("too_large", "unknown")
-
-
-def test_put_many_works_during_an_upgrade(sdk: Sdk) -> None:
-    proxy, cache = sdk.proxy(), sdk.name("cache")
-    proxy.report_version(sdk.admin("cluster.info")["groups"][0]["machine_version"], 24)
-    proxy.script("cache.put", Intercept(
-        lambda request: request.fail(Reject("unsupported").problem)
-        if "entries" in request.exchange.request else request.forward()))
-    client = sdk.connect(proxy)
-    versions = client.do("cache.put_many", cache=cache, **put_many({"a": 1, "b": 2}))["versions"]
-    assert found(client, cache, "ab") == "".join(sorted(versions)) == "ab"

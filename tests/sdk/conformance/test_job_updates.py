@@ -58,26 +58,20 @@ def test_without_keep_the_updates_end_with_the_job(sdk):
     assert late.error().code == "not_found"
 
 
-@pytest.mark.parametrize("revisions", ["aaab", [None]], ids=["unchanged", "absent"])
-def test_only_a_new_revision_is_an_update(sdk, revisions):
-    """A node responds when a wait expires. One of an earlier release has no revisions."""
-    proxy, topic, left = sdk.proxy(), sdk.topic(), list(revisions)
+def test_only_a_new_revision_is_an_update(sdk):
+    """A node responds when a wait expires."""
+    proxy, topic, left = sdk.proxy(), sdk.topic(), list("aaab")
     message = sdk.admin("queue.publish", topic=topic, data=1)["id"]
     status = sdk.admin("queue.job", id=message)
-    del status["revision"]
 
     def respond(held):
         revision = left.pop(0)
-        held.respond(status | ({"revision": revision} if revision else {}) |
-                     ({"state": "dead"} if revision == "b" else {}))
+        held.respond(status | {"revision": revision} | ({"state": "dead"} if revision == "b" else {}))
     proxy.script("queue.job", Intercept(respond))
     updates = sdk.connect(proxy).start("queue.updates", topic=topic, message_id=message)
     sees(updates, "ready", 0)
-    if revisions == [None]:
-        assert updates.error().code == "unsupported"
-    else:
-        sees(updates, "dead", 0)
-        updates.result()
+    sees(updates, "dead", 0)
+    updates.result()
 
 
 @pytest.mark.needs("cancel")

@@ -95,7 +95,7 @@ class Attempt:
             with contextlib.suppress(rukun.Forbidden):  # the record also expires
                 self._backend.records.delete(record.id)
             return Verdict("ack")
-        # A worker of 0.7.0 can have run it before the commit.
+        # A record of version 2 can have succeeded before its commit.
         if not stored.precedes_commit or stored.status == "SUCCESSFUL":
             return None
         # A dead letter that returns without a failure was redriven, which vouches for the commit.
@@ -153,8 +153,7 @@ class Attempt:
         return Verdict("ack")
 
     def _dead(self, record: Record, error: BaseException) -> Record:
-        return dataclasses.replace(record.failed(error), delivery=self._job.id, is_dead=True,
-                                   attempts_before_redrive=self._job.attempt)
+        return dataclasses.replace(record.failed(error), delivery=self._job.id, is_dead=True)
 
     def _finish(self, task: Any, record: Record) -> None:
         """Stores the outcome. Raises if the return value is too large, which fails the task."""

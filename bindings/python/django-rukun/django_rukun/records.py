@@ -64,8 +64,6 @@ class Record:
     delivery: str = ""
     #: The message is in the dead-letter queue, and runs again if it is redriven.
     is_dead: bool = False
-    #: Only workers up to 0.7.0 read it.
-    attempts_before_redrive: int = 0
     #: It was published inside a transaction. The stored record loses this mark at the commit.
     precedes_commit: bool = False
     #: Its transaction has rolled back, and the producer may not delete the message.

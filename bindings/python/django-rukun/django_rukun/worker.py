@@ -63,7 +63,7 @@ class _Runner(Runner):
             log.warning("cannot consume tasks, retrying: %s", error)
             return error
         for job in jobs:  # max_attempts usually ends a task before the topic's own limit does
-            job.last_attempt |= job.alone and job.failures + 1 >= self._attempts_max
+            job.is_final |= job.alone and job.failures + 1 >= self._attempts_max
         if self._is_burst and not jobs and not fetch.skipped:
             if was_idle:
                 self._scheduler.stop()

@@ -255,7 +255,7 @@ class Receiver:
             self._isolation = isolation.Isolation(self._link, self._visibility, self._unsettled(),
                                                   self._budget.seconds(now))
         state, self._isolated = self._isolation, consumer
-        if suspect.last_attempt and not is_probe and state.is_busy(self._unsettled()):
+        if suspect.is_final and not is_probe and state.is_busy(self._unsettled()):
             others.append(suspect)  # a running task that crashes would make it a dead letter
         else:
             crashes.log_pause(suspect, max(state.ends_at - now, 0))

@@ -64,7 +64,7 @@ def split(jobs: list[J], is_busy: bool) -> tuple[list[J], list[J]]:
 
     A last attempt is not held, because a running job that crashes would make it a dead letter."""
     suspect = next(job for job in jobs if job.alone)
-    if is_busy and suspect.last_attempt:
+    if is_busy and suspect.is_final:
         return [], jobs
     return [suspect], [job for job in jobs if job is not suspect]
 

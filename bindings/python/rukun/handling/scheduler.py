@@ -291,7 +291,7 @@ class Scheduler:
         return True
 
     def _pass_gate(self, job: BaseJob) -> Steps[bool]:
-        patient_until = self._clock() + (0 if job.alone and job.last_attempt else _GATE_SECONDS)
+        patient_until = self._clock() + (0 if job.alone and job.is_final else _GATE_SECONDS)
         can_postpone = True
         while (blocker := self._live.blocker(job)) is not None:
             (handler, reason), now = blocker, self._clock()

@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "util/unwind.h"
 
-enum { BATCH_VERSION = 25, BATCH_BYTES = 1 << 20 };
+enum { BATCH_BYTES = 1 << 20 };
 
 struct putting {
     rukun_client *client;
@@ -95,9 +95,7 @@ static enum rk_status put_all(struct putting *putting, const char *const *keys,
 {
     enum rk_status status = RK_OK;
     for (size_t at = 0; at < count && status == RK_OK;) {
-        uint32_t batched = rukun_client_machine_version(putting->client) >= BATCH_VERSION
-                               ? batch_count(putting->entries + at, count - at)
-                               : 0;
+        uint32_t batched = batch_count(putting->entries + at, count - at);
         if (batched > 1) status = put_batch(putting, at, batched, err);
         for (size_t end = at + (batched > 1 ? batched : 1); at < end; at++)
             if (status == RK_OK && putting->versions[at] == 0)

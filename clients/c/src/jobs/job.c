@@ -125,8 +125,8 @@ static rukun_status await_change(rukun_list **list, rukun_client *client, const 
 {
     const rukun_job *last = rukun_list_job(*list);
     if (last->revision == NULL)
-        return (rukun_status)rk_error_set(
-            err, RK_EUNSUPPORTED, "the node reports no revision; upgrade all nodes");
+        return (rukun_status)rk_error_set(err, RK_EPROTO,
+                                          "the response lacks the revision");
     struct rk_awaited awaited = {.message_id = id};
     RK_GUARD(guard, rk_await_end, &awaited);
     rk_await_begin(&awaited, client);

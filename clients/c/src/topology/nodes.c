@@ -8,7 +8,6 @@
 enum {
     REFRESH_MIN_MS = 40, /* between two requests for the cluster document */
     REFRESH_TROUBLE_MAX_MS = 500,
-    REFRESH_VERSION_MS = 1000, /* a new cluster reports a lower version for a moment */
     REFRESH_PERIOD_MS = 5000,
     UNREACHABLE_MS = 500, /* of a leader, before other nodes forward to it */
 };
@@ -130,16 +129,6 @@ void rk_nodes_doubt(struct rukun_client *client)
 {
     connect_known(client, rk_now_ms());
     client->health->refresh_ms = 0;
-}
-
-bool rk_nodes_have_version(struct rukun_client *client, uint32_t version)
-{
-    struct rk_health *health = client->health;
-    uint32_t known = client->topology->machine_version;
-    if (known != 0 && known < version)
-        health->refresh_ms =
-            rk_sooner(health->refresh_ms, health->asked_ms + REFRESH_VERSION_MS);
-    return known >= version;
 }
 
 void rk_nodes_ask(struct rk_link *link)

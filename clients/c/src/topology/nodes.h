@@ -27,7 +27,4 @@ void rk_nodes_responded(struct rk_link *link, bool is_problem, struct rk_slice b
 void rk_nodes_closed(struct rk_link *link, bool was_ready);
 void rk_nodes_tick(struct rukun_client *client, uint64_t now);
 uint64_t rk_nodes_next(const struct rukun_client *client, uint64_t now);
-/* Whether the cluster has this state machine version. If not, the client asks again soon.
- */
-bool rk_nodes_have_version(struct rukun_client *client, uint32_t version);
 #endif

@@ -59,8 +59,6 @@ type Cluster struct {
 	rejection   *transport.Failure // the latest rejection of the token
 	rejectedAt  time.Time
 
-	versionDoubtedAt time.Time
-
 	status       Status // as last reported
 	troubleSince time.Time
 	trouble      string // the latest sign of trouble
@@ -149,19 +147,6 @@ func (c *Cluster) HasJoined() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.topology.id != ""
-}
-
-// HasVersion reports whether all groups are known to have reached a machine version.
-func (c *Cluster) HasVersion(version int64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	known := c.topology.machineVersion
-	// A new cluster raises its version just after it starts.
-	if known > 0 && known < version && time.Since(c.versionDoubtedAt) >= time.Second {
-		c.versionDoubtedAt = time.Now()
-		c.Refresh()
-	}
-	return known >= version
 }
 
 func (c *Cluster) hasOnlyMismatches() bool {

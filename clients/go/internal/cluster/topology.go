@@ -26,7 +26,6 @@ type topology struct {
 	restoredAt     int64
 	size           int // the number of nodes, including those without an address
 	membersVersion int64
-	machineVersion int64           // that all groups have reached, or 0 if no node reports it
 	nodes          map[string]node // by name
 	groups         [maxGroup + 1]group
 	slots          [slot.Count]uint16
@@ -66,20 +65,13 @@ func (t *topology) merge(info *api.ClusterInfoResponse) bool {
 			}
 		}
 	}
-	lowest := info.Groups[0].MachineVersion
 	for _, g := range info.Groups {
-		if g.MachineVersion < lowest {
-			lowest = g.MachineVersion
-		}
 		// Only a leader's term is kept. The others may never reach that of a cut-off candidate.
 		if known := &t.groups[g.ID]; g.Leader != "" && g.Term >= known.term {
 			*known = group{g.Leader, g.Term}
 		} else if g.Term > known.term {
 			known.leader = ""
 		}
-	}
-	if lowest > t.machineVersion {
-		t.machineVersion = lowest
 	}
 	for _, r := range info.Slots {
 		for s := r[0]; s <= r[1]; s++ {

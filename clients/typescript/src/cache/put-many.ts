@@ -7,8 +7,6 @@ import { Encoded } from "../msgpack/encode";
 
 type Entry = CachePutEntry & { value: Encoded };
 
-/** The machine version from which `cache.put` takes `entries`. */
-const BATCH_VERSION = 25;
 const BATCH_ENTRIES = 1000;
 const BATCH_BYTES = 1 << 20;
 /** The requests that are in flight at once, and so share an fsync. */
@@ -60,7 +58,7 @@ export async function putMany(core: Core, cache: string, values: Map<string, Enc
   }
 
   const entries = [...values].map(([key, value]) => ({ key, value, ...shared }));
-  if (core.hasVersion(BATCH_VERSION)) await sendAll(split(entries, BATCH_ENTRIES, BATCH_BYTES, sizeOf));
+  await sendAll(split(entries, BATCH_ENTRIES, BATCH_BYTES, sizeOf));
   // An entry that no batch has stored gets its own request, whose error explains why.
   await sendAll(entries.filter(({ key }) => !versions.has(key)).map((entry) => [entry]));
   return new Map(entries.map(({ key }) => [key, versions.get(key) ?? 0]));

@@ -11,8 +11,6 @@ export class Topology<Source = unknown> {
   cluster = "";
   restoredAt: number | undefined;
   members = new Map<string, Member>();
-  /** The version that all groups have reached, or 0 if no node reports it. */
-  machineVersion = 0;
   private membersVersion = 0;
   private groups: ({ term: number; leader: string | undefined } | undefined)[] = [];
   private readonly groupBySlot = new Uint16Array(SLOT_COUNT);
@@ -38,7 +36,6 @@ export class Topology<Source = unknown> {
       this.cluster = document.cluster;
       this.restoredAt = undefined;
       this.membersVersion = 0;
-      this.machineVersion = 0;
       this.groups = [];
     }
     this.restoredAt ??= document.restoredAt;
@@ -54,8 +51,6 @@ export class Topology<Source = unknown> {
         this.groups[id] = leader ? { term, leader } : { term: knownTerm, leader: undefined };
       }
     }
-    this.machineVersion = Math.max(this.machineVersion,
-      Math.min(...document.groups.map((group) => group.machine_version ?? 0)));
     for (const [first, last, group] of document.slots) {
       this.groupBySlot.fill(group, first, last + 1);
     }

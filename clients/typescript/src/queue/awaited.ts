@@ -5,7 +5,7 @@ import { now } from "../core/clock";
 import type { CallOptions, Core, Fields, Response } from "../core/core";
 import { withHandlerSignal } from "../core/handler-scope";
 import { outlast } from "../core/outage";
-import { isRukunError, RukunError } from "../errors";
+import { isRukunError } from "../errors";
 import { callOptions, optionNames, waitMs } from "../fields";
 import { POLL_MAX_MS } from "./source";
 
@@ -64,9 +64,6 @@ export async function* updates(core: Core, key: { topic: string; id: string },
   let status = await core.request("queue.job", key, { signal, deadlineMs });
   for (yield status; !FINAL_STATES.has(status.state); yield status) {
     const { revision } = status;
-    if (revision === undefined) {
-      throw new RukunError("unsupported", "the node reports no revision; upgrade all nodes");
-    }
     const fields = { ...key, after_revision: revision, wait_ms: POLL_MAX_MS };
     try {
       while (status.revision === revision) {

@@ -130,11 +130,6 @@ class Proxy:
     def address(self, node: Node, protocol: str) -> str:
         return self._listeners[node, protocol].address
 
-    def report_version(self, real: int, reported: int) -> None:
-        """The nodes seem to have another machine version. Both have two digits."""
-        for form in b"machine_version%c", b'machine_version":%d':
-            self._replacements[form % real] = form % reported
-
     def connections(self) -> int:
         """How many connections the SDK has opened so far."""
         return sum(listener.accepted for listener in self._listeners.values())

@@ -47,6 +47,8 @@ class Worker(Script):
         ready = self.sdk.admin("queue.consume", topic=topic, max=10, visibility_ms=LONG_MS)
         delivery, = (it for it in ready["messages"] if it["message"] == data)
         self._data[delivery["id"]] = data
+        if overrides.get("last_attempt"):  # As in a node's response.
+            overrides["is_final"] = True
         self._deliveries[data] = delivery | {"topic": topic} | overrides
         return self._deliveries[data]
 
