@@ -12,7 +12,7 @@
 /* The other end of one connection. The caller has authenticated it. */
 struct rk_host_hello {
     const char *name;
-    uint64_t process;   /* 0: a release before 0.7.0, which sends no ID */
+    uint64_t process;   /* 0: it has sent no ID, so it is too old */
     bool is_dialed;     /* this node has opened the connection */
     bool has_rival;     /* another process with this name has an accepted connection here */
     uint64_t challenge; /* 0 at first; the host keeps its state for the connection here */
@@ -25,9 +25,9 @@ enum rk_hello_verdict {
     RK_HELLO_TOO_OLD,   /* see RK_HELLO_TOO_OLD_FORMAT */
 };
 
-/* Takes the peer's name. Releases before 0.7.0 log only the first 128 bytes. */
+/* Takes the peer's name. A peer logs only the first 128 bytes. */
 #define RK_HELLO_TOO_OLD_FORMAT                                                            \
-    "node %.40s runs a release before 0.7.0; stop all nodes, then upgrade them together"
+    "node %.40s runs a release before 0.8.0; stop all nodes, then upgrade them together"
 
 /* Never 0. Valid after the first tick. */
 uint64_t rk_host_process_id(const struct rk_host *host);

@@ -455,11 +455,6 @@ uint64_t rk_machine_history(const struct rk_machine *machine)
     return machine->history;
 }
 
-bool rk_machine_stores_fingerprints(const struct rk_machine *machine)
-{
-    return machine->version >= RK_SAFEGUARDS_VERSION;
-}
-
 bool rk_machine_can_serve(const struct rk_machine *machine)
 {
     return machine->version >= RK_MACHINE_VERSION_SERVED;

@@ -56,9 +56,7 @@ static struct consume *consume_new(struct topics *topics, uint64_t number,
         return NULL;
     }
     if (!RK_HAS(request, MAX)) consume->request.max = 1;
-    consume->is_by_group =
-        !rk_broker_has_store(topics->broker) &&
-        rk_machine_version(rk_broker_definitions(topics->broker)) >= RK_CONTROLS_VERSION;
+    consume->is_by_group = !rk_broker_has_store(topics->broker);
     add_sources(consume, consume->request.topics);
     rk_multi_topic_assign_turns(consume);
     return consume;

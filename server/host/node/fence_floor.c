@@ -34,8 +34,7 @@ void rk_node_fence_floor_propose(struct rk_node_group *group, uint32_t version)
     struct rk_loop *loop = group->loop;
     struct rk_request request = {.op = RK_OP_FENCE_FLOOR};
     RK_ASSERT(rk_group_is_serving(group->of));
-    if (version < (group->id == 0 ? RK_MACHINE_VERSION_SERVED : RK_SAFE_DEFAULTS_VERSION))
-        return;
+    if (version < RK_MACHINE_VERSION_SERVED) return;
     request.fence_floor = group->id == 0 ? fence_floor(group) : number_floor(group);
     if (request.fence_floor == 0) return;
     RK_SET(&request, FENCE_FLOOR);

@@ -19,13 +19,18 @@ struct rk_incumbent {
     /* Heartbeats since its last frame, while a challenge is open. Unlike time, they count a
      * pause of this node only once. */
     uint32_t silent_beats;
-    uint64_t too_old_until_ms; /* until then, a release before 0.7.0 may be running */
+    uint64_t too_old_until_ms; /* until then, a release before 0.8.0 may be running */
 };
 
 enum rk_hello_verdict rk_incumbent_judge(struct rk_node *node, struct rk_host_hello *hello);
-/* The name of a member that runs a release before 0.7.0, or NULL. On the Redis engine, such
+/* The name of a member that runs a release before 0.8.0, or NULL. On the Redis engine, such
  * a node serves without a quorum, so the cluster is not upgraded until it has stopped. */
 const char *rk_incumbent_too_old(const struct rk_node *node);
+/* Whether the member has reported a machine version below the floor. Its handshake does not
+ * show that, so its connections stay open, but they carry no frames. */
+bool rk_incumbent_is_ignored(const struct rk_node *node, const struct rk_member *member);
+/* Such a member has reported its version, or has sent another frame. */
+void rk_incumbent_ignore(struct rk_node *node, struct rk_member *member);
 /* Repeats the open challenges. */
 void rk_incumbent_beat(struct rk_node *node);
 /* A valid frame has arrived from the member. */

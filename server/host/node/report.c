@@ -5,7 +5,6 @@ enum {
     FLAG_DAMAGED = 1,
     FLAG_CATCHING_UP = 2,
     FLAG_PAUSED = 4,
-    FLAG_SUPPORTS_PAUSE = 8, /* always set; nodes of 0.7.0 read it */
     FLAG_DISK_HUNG = 16,
     FLAG_UNHEARD = 32,
     FLAG_SLOW = 64,
@@ -37,7 +36,7 @@ static bool hears(const struct rk_node *node, const struct rk_member *member)
 uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
 {
     const struct rk_condition *own = &node->self->condition;
-    return FLAG_SUPPORTS_PAUSE | (node->self->is_damaged ? FLAG_DAMAGED : 0) |
+    return (node->self->is_damaged ? FLAG_DAMAGED : 0) |
            (own->is_catching_up || !node->loop->is_running ? FLAG_CATCHING_UP : 0) |
            (own->is_paused ? FLAG_PAUSED : 0) | (own->is_disk_hung ? FLAG_DISK_HUNG : 0) |
            (to == node->self || hears(node, to) ? 0 : FLAG_UNHEARD) |

@@ -320,10 +320,6 @@ void rk_args_joining(struct rk_args *args, uint32_t at, const struct rk_ask *cal
 
 /* --- queues_jobsets.c */
 
-/* Whether evicted sets leave markers. The scripts of earlier formats fail on their timers.
- */
-bool rk_store_has_markers(const struct rk_store *store);
-
 /* The results borrow from the line, and lack the topic. False: it is malformed. */
 bool rk_jobset_line_read(struct rk_jobset_line *out, const struct redisReply *line);
 bool rk_member_line_read(struct rk_member_line *out, const struct redisReply *line);

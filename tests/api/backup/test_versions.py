@@ -113,4 +113,4 @@ def test_another_version_of_the_peer_protocol_is_refused(fresh):
     assert f'peer=n2 reason="{text}"' in line
     assert greet(node, 1)[0] == 0  # the version was the reason
     assert greet(node, 1, has_process=False) == (
-        1, "node n2 runs a release before 0.7.0; stop all nodes, then upgrade them together")
+        1, "node n2 runs a release before 0.8.0; stop all nodes, then upgrade them together")

@@ -149,6 +149,35 @@ static void test_a_running_node_of_an_old_release_holds_up_the_upgrade(void **st
     cluster_free(cluster);
 }
 
+/* Its handshake is like that of a current node, so only its reports show the release. */
+static void test_a_member_below_the_floor_gets_no_frames(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_old_cluster();
+    struct rk_host_status status;
+    cluster->nodes[1].machine_version = RK_MACHINE_VERSION_SERVED - 1;
+    cluster->nodes[2].machine_version = RK_MACHINE_VERSION_SERVED - 1;
+    for (uint32_t i = 0; i < 3; i++)
+        cluster_start(cluster, i);
+    cluster_run(cluster, 20000);
+    rk_host_status(cluster->nodes[0].host, &status);
+    assert_true(status.awaits_upgrade && !status.has_quorum);
+    assert_non_null(strstr(cluster->nodes[0].warning, "runs a release before"));
+    rk_host_status(cluster->nodes[1].host, &status);
+    assert_true(status.has_quorum && !status.nodes[0].is_up);
+
+    restart_as(cluster, 1, 0);
+    cluster_run(cluster, 20000);
+    rk_host_status(cluster->nodes[1].host, &status);
+    assert_true(status.awaits_upgrade && status.has_quorum);
+    assert_int_equal(status.groups[0].machine_version, RK_MACHINE_VERSION_SERVED - 1);
+
+    restart_as(cluster, 2, 0);
+    for (uint32_t i = 0; i < 3; i++)
+        check_accepts(cluster, i, 10000);
+    cluster_free(cluster);
+}
+
 static void test_a_follower_that_cannot_send(void **state)
 {
     (void)state;
@@ -173,6 +202,7 @@ int main(void)
         cmocka_unit_test(test_a_restarted_and_a_joining_node),
         cmocka_unit_test(test_a_majority_upgrades_without_the_other_nodes),
         cmocka_unit_test(test_a_running_node_of_an_old_release_holds_up_the_upgrade),
+        cmocka_unit_test(test_a_member_below_the_floor_gets_no_frames),
         cmocka_unit_test(test_a_follower_that_cannot_send),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

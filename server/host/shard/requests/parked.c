@@ -265,12 +265,10 @@ static bool report_topics(struct rk_reply *out, struct rk_group *group,
     return out->value.bytes.size == lines->size;
 }
 
-/* Nodes of earlier versions do not hold back their takes; see read_lease.c. */
 bool rk_group_probe_now(struct rk_reply *out, struct rk_group *group,
                         const struct rk_request *request)
 {
     return request->consistency == RK_CONSISTENCY_POSITION && rk_read_lease_covers(group) &&
-           rk_machine_version(group->machine) >= RK_CONTROLS_VERSION &&
            group->orphan_index <= rk_machine_index(group->machine) &&
            rk_machine_suspended(group->machine) == 0 &&
            report_topics(out, group, request, NULL);

@@ -188,10 +188,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->is_write = info->is_write;
     call->is_kept = request->is_kept;
     bool is_take = call->op == RK_OP_LIMIT_TAKE;
-    bool may_store = request->fingerprint != 0 && (info->is_write || is_take) &&
-                     group->machine != NULL &&
-                     rk_machine_stores_fingerprints(group->machine);
-    call->fingerprint = may_store ? request->fingerprint : 0;
+    call->fingerprint = info->is_write || is_take ? request->fingerprint : 0;
     if (request->caller.size != 0 && request->caller.size <= sizeof(call->caller)) {
         memcpy(call->caller, request->caller.data, request->caller.size);
         call->caller_size = (uint8_t)request->caller.size;

@@ -46,9 +46,7 @@ void rk_read_lease_reset(struct rk_group *group)
 
 void rk_read_lease_extend(struct rk_group *group, const struct rk_read_round *round)
 {
-    /* Nodes of earlier versions do not hold back their acknowledgements. */
-    if (round->led_ms == 0 || rk_machine_version(group->machine) < RK_SAFE_DEFAULTS_VERSION)
-        return;
+    if (round->led_ms == 0) return;
     uint64_t until_ms = round->led_ms + LEASE_MS;
     if (group->lease.until_ms < until_ms) group->lease.until_ms = until_ms;
 }

@@ -98,8 +98,7 @@ static enum place place_of(struct rk_periods *stored, const struct rk_group *gro
     *stored =
         rk_machine_periods(group->machine, take->name, limit->per_ms, rk_group_time(group));
     if (stored->bucket.per_ms != 0) return IN_LOG;
-    bool is_slow = limit->burst * limit->per_ms > VOLATILE_REFILL_MAX_MS * limit->rate &&
-                   rk_machine_version(group->machine) >= RK_SAFE_DEFAULTS_VERSION;
+    bool is_slow = limit->burst * limit->per_ms > VOLATILE_REFILL_MAX_MS * limit->rate;
     if (!is_slow && stored->other_count == 0) return IN_MEMORY;
     bool is_in_memory;
     uint32_t other_count =

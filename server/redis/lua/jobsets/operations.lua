@@ -55,7 +55,7 @@ function operations.open(topic, jobset)
     -- A burst of sets can outrun the topic's checks.
     if topic.jobsets then
         sets_relieve(topic, SETS_KEPT, ARGV[RK_OPEN_SPARE_ALLOWANCE],
-            ARGV[RK_OPEN_SHRUNK_ALLOWANCE], ARGV[RK_OPEN_MARKS])
+            ARGV[RK_OPEN_SHRUNK_ALLOWANCE])
     end
     -- The clock prevents a repeated incarnation after Redis has lost writes.
     jobset = jobset_create(topic, math.max((topic.sets_last or 0) + 1, now_us), RK_OPEN_END)
@@ -181,7 +181,7 @@ function operations.sets_reclaim(topic)
     local SETS_MAX = 500
     begin()
     return answer_of(sets_reclaim(topic, ARGV[RK_RECLAIM_RETAIN] == '1', ARGV[RK_RECLAIM_BYTES] + 0,
-        SETS_MAX, ARGV[RK_RECLAIM_MARKS]))
+        SETS_MAX))
 end
 
 local function main()

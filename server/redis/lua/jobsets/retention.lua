@@ -42,8 +42,8 @@ local function sets_evictable(topic, shelf)
 end
 
 -- Shrinks up to `most` of the oldest spare sets with `retain`, or else deletes shrunk ones, until
--- about `bytes` are freed. Returns the freed bytes. Deleted sets leave markers if `marks` is '1'.
-local function sets_reclaim(topic, retain, bytes, most, marks)
+-- about `bytes` are freed. Returns the freed bytes. Deleted sets leave markers.
+local function sets_reclaim(topic, retain, bytes, most)
     if bytes <= 0 then return 0 end
     local sets, freed = jobsets(), 0
     local key, count = sets_evictable(topic, retain and 'spare' or 'shrunk')
@@ -60,7 +60,7 @@ local function sets_reclaim(topic, retain, bytes, most, marks)
             jobset.shrunk = 1
             sets.shelve(jobset)
         else
-            if marks == '1' then markers().add(jobset) end
+            markers().add(jobset)
             sets.delete(jobset)
         end
     end
@@ -75,7 +75,7 @@ end
 -- Frees up to `most` sets of each kind once Redis rejects cache writes. The allowances are the
 -- topic's part of what all sets keep (queues_allowance.c), and without them it has the whole.
 -- Returns whether anything was freed.
-local function sets_relieve(topic, most, spare_allowance, shrunk_allowance, marks)
+local function sets_relieve(topic, most, spare_allowance, shrunk_allowance)
     if call('EXISTS', topic.base .. ':sets:spare', topic.base .. ':sets:shrunk') == 0 then
         return false
     end
@@ -90,7 +90,7 @@ local function sets_relieve(topic, most, spare_allowance, shrunk_allowance, mark
     local spare, shrunk = sets_held(topic)
     local function free(retain, held, kept, allowance)
         local excess = held - math.min(kept, tonumber(allowance) or kept)
-        return sets_reclaim(topic, retain, math.min(wanted, excess), most, marks)
+        return sets_reclaim(topic, retain, math.min(wanted, excess), most)
     end
     local percents = {RK_SET_RULES}
     local names_kept, all_kept = capacity * percents.NAMES / 100, capacity * percents.RESULTS / 100

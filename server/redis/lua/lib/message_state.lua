@@ -9,7 +9,6 @@ local STATE = '^(.)(.)(.)(.) (%d+)%-?(%d*) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) '
     '(%d+) (%d+) (%d+) (%d+) (%d+) ()'
 
 -- The expiry time of a message that took its topic's TTL has this fraction, or in text a leading 0.
--- Nodes of 0.7.0 read both as the plain time.
 local TOPIC_TTL = 0.25
 
 local function expiry_write(at) return at % 1 == 0 and text(at) or '0' .. text(at - TOPIC_TTL) end

@@ -58,7 +58,7 @@ local function sets_check(topic)
     if not sets then return false end
     if topic.sets_shelved == topic.sets then
         return sets_relieve(topic, SETS_MAX, ARGV[RK_CHECKUP_SPARE_ALLOWANCE],
-            ARGV[RK_CHECKUP_SHRUNK_ALLOWANCE], ARGV[RK_CHECKUP_MARKS])
+            ARGV[RK_CHECKUP_SHRUNK_ALLOWANCE])
     end
     begin()
     local names = call('ZRANGE', topic.base .. ':sets:names', rank, rank + SETS_MAX - 1)
