@@ -7,6 +7,7 @@ import re
 import socket
 import struct
 import subprocess
+import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -62,7 +63,9 @@ class Connection:
 @functools.cache
 def embedded(name, lua=LUA):
     """The file with its includes, as the build assembles it."""
-    with tempfile.TemporaryDirectory() as folder:
+    if (lua.parent / "bundler").exists():
+        return subprocess.check_output([sys.executable, "-B", lua.parent / "bundler", name], text=True)
+    with tempfile.TemporaryDirectory() as folder:  # the sources of a release up to 0.8.0
         subprocess.run(["cmake", f"-DSOURCE={name}", f"-DOUTPUT={folder}/script",
                         "-P", lua.parent / "embed.cmake"], check=True)
         return pathlib.Path(folder, "script.lua").read_text()

@@ -3,6 +3,7 @@ none of them defines."""
 import pathlib
 import re
 import subprocess
+import sys
 
 import pytest
 from api.redis.script_bench import LUA, embedded
@@ -79,6 +80,45 @@ def test_deferred_functions_behave_like_the_source(tmp_path: pathlib.Path, redis
     assert [redis("EVAL", script, 0) for _ in range(2)] == [expected] * 2
 
 
+@pytest.mark.parametrize("source, expected", [
+    ("return {'LIMIT', \"a LIMIT b\", [[ LIMIT ]], [=[]] LIMIT ]=], LIMIT}",
+     ["LIMIT", "a LIMIT b", " LIMIT ", "]] LIMIT ", 100]),
+    ("return {'a -- b', 'RK_OK', '`', [[\n  two  spaces\n--- @bogus\n]]}",
+     ["a -- b", "RK_OK", "`", "  two  spaces\n--- @bogus\n"]),
+    ("--it's RK_BOGUS\n--[==[ ]]\nreturn 1 ]==] return --[[ 2, ]] LIMIT", 100),
+    ("local t = {LIMIT = 1, [LIMIT] = 2; RK_OK = 3}\nreturn {t.LIMIT, t[100], t.RK_OK}", [1, 2, 3]),
+    ("local t = {}\nfunction t:LIMIT() return self.n end\nt.n = LIMIT\nreturn t:LIMIT()", 100),
+    ("local function f(LIMIT) return LIMIT end\nreturn {f(1), LIMIT}", [1, 100]),
+    ("do local LIMIT = LIMIT + 1 return LIMIT end", 101),
+    ("local n = 0\nfor LIMIT = 1, LIMIT do n = n + LIMIT end\nreturn n", 5050),
+    ("repeat local LIMIT = 1 until LIMIT == 1 or error('outer')\nreturn LIMIT", 100),
+    ("local n\nLIMIT, n = LIMIT + 1, 0\nreturn LIMIT", 101),
+    ("local SUM = 1\n    + 2 local a = 1; local function f() return SUM + a end return f()", 4),
+    ("return LIMIT..LIMIT", "100100"),
+    ("local function f() return 1 end\nlocal t = {f = function() return 2 end}\n"
+     "return {f(), t.f(), 'f()'}", [1, 2, "f()"]),
+    ("local t = {a = 1}\nreturn {t[ [[a]] ], 0x10, 1e+2, 2. * 2}", [1, 16, 100, 4])])
+def test_only_the_uses_of_a_name_are_rewritten(tmp_path: pathlib.Path, redis: Redis, source: str,
+                                               expected: object) -> None:
+    source = f"--- @lazy\nlocal LIMIT = 100\n{source}\n"
+    assert redis("EVAL", source, 0) == expected
+    assert redis("EVAL", assembled(tmp_path, main=source), 0) == expected
+
+
+def test_a_constant_takes_no_upvalue(tmp_path: pathlib.Path, redis: Redis) -> None:
+    constants = "".join(f"local N{n} = {n}\n" for n in range(70))
+    total = " + ".join(f"N{n}" for n in range(70))
+    source = f"--- @lazy\n{constants}local function f() return {total} end\nreturn f()\n"
+    assert redis("EVAL", assembled(tmp_path, main=source), 0) == sum(range(70))
+
+
+def test_the_build_depends_on_includes_tables_and_the_bundler(tmp_path: pathlib.Path) -> None:
+    subprocess.run([sys.executable, "-B", LUA.parent / "bundler", "operations/queue_batch.lua",
+                    "--embed", "batch", tmp_path / "batch"], check=True)
+    inputs = {pathlib.Path(path).name for path in (tmp_path / "batch.d").read_text().split()}
+    assert {"queue_batch.lua", "ack.lua", "clock.lua", "status.def", "lazy.py"} <= inputs
+
+
 def test_nested_choices_share_their_includes(tmp_path: pathlib.Path, redis: Redis) -> None:
     def choice(name):
         return f'--- @choice {name} "{tmp_path}/{name}.lua"\n'
@@ -108,23 +148,47 @@ def test_a_topic_script_creates_few_functions_before_its_work(redis: Redis) -> N
 
 
 @pytest.mark.parametrize("files, message", [
-    ({"main": "+a\nreturn helpr(1)\n", "a": "local function helper() end\n"}, "define: helpr"),
-    ({"main": "return 'a' .. suffix\n"}, "define: suffix"),
-    ({"main": "count = 1\n"}, "define: count"),
-    ({"main": "+a\n+b\n", "a": "local a = 1\n", "b": "local b = {key = a}\n"}, "define: a"),
-    ({"main": "+a\nreturn inner\n", "a": "do\n    local inner\nend\n"}, "define: inner"),
-    ({"main": "+a\nreturn later().x\n", "a": "\nlocal other, later\n"}, "the module later"),
-    ({"main": "--- @lazy\nlocal a = 1\nlocal a = a\n"}, "declares a twice"),
+    ({"main": "+a\nreturn helpr(1)\n", "a": "local function helper() end\n"},
+     "main.lua:2: undefined name helpr"),
+    ({"main": "--[[\n]] return [[\n]] .. suffix\n"}, "main.lua:3: undefined name suffix"),
+    ({"main": "count = 1\n"}, "main.lua:1: undefined name count"),
+    ({"main": "function global() end\n"}, "main.lua:1: undefined name global"),
+    ({"main": "+a\n+b\n", "a": "local a = 1\n", "b": "local b = {key = a}\n"},
+     "b.lua:1: undefined name a"),
+    ({"main": "+a\nreturn inner\n", "a": "do\n    local inner\nend\n"},
+     "main.lua:2: undefined name inner"),
+    ({"main": "local function unused() return late end\nlocal late\n"},
+     "main.lua:1: undefined name late"),
+    ({"main": "local own = own\n"}, "main.lua:1: undefined name own"),
+    ({"main": "for at = 1, 2 do end\nreturn at\n"}, "main.lua:2: undefined name at"),
+    ({"main": "local function f(n) end\nreturn n\n"}, "main.lua:2: undefined name n"),
+    ({"main": "if KEYS then local a\nelse return a end\n"}, "main.lua:2: undefined name a"),
+    ({"main": "local t = {size = 1}\nreturn t[size]\n"}, "main.lua:2: undefined name size"),
+    ({"main": "+a\nreturn later().x\n", "a": "\nlocal other, later\n"},
+     "main.lua:2: the script includes no file that defines the module later"),
+    ({"main": "--- @lazy\nlocal a = 1\nlocal a = a\n"},
+     "main.lua:3: a lazy script declares a twice"),
     ({"main": "--- @lazy\nlocal a, m\nfunction m()\n    local t, a = {}, a\n    return t\nend\n"},
-     "hides it in a module"),
-    ({"main": "+a\n"}, "does not exist"),
-    ({"main": "+a\n", "a": "+main\n"}, "includes itself"),
-    ({"main": '--- @inclde "a.lua"\n'}, "invalid declaration")])
+     "main.lua:4: a lazy script declares a twice, or hides it in a module"),
+    ({"main": "--- @lazy\nlocal m\nfunction m()\n    return {}\nend\n"},
+     "main.lua:3: the module m must end by returning its table"),
+    ({"main": "--- @lazy\nlocal key = 'a'\nlocal function f() return key end\nreturn f()\n"},
+     "main.lua:3: a lazy script reserves the name key"),
+    ({"main": "--- @lazy\nfor lazy = 1, 2 do end\n"},
+     "main.lua:2: a lazy script reserves the name lazy"),
+    ({"main": "if KEYS then\nreturn 1\n"},
+     "main.lua:2: expected end, but found the end of the file"),
+    ({"main": "\nreturn 'open\n"}, "main.lua:2: expected an expression, but found '"),
+    ({"main": "local a\na += 1\n"}, "main.lua:2: expected = or arguments, but found +"),
+    ({"main": "local f = type; (f)(1)\n"}, "main.lua:1: expected a statement that starts with"),
+    ({"main": "\n+a\n"}, "main.lua:2: the file a.lua does not exist"),
+    ({"main": "+a\n", "a": "+main\n"}, "a.lua:1: main.lua includes itself"),
+    ({"main": '--- @inclde "a.lua"\n'}, "main.lua:1: invalid declaration")])
 def test_a_mistake_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str],
                                    files: dict[str, str], message: str) -> None:
     with pytest.raises(subprocess.CalledProcessError):
         assembled(tmp_path, **files)
-    assert message in " ".join(capfd.readouterr().err.split())
+    assert capfd.readouterr().err.replace(f"{tmp_path}/", "").startswith(message)
 
 
 @pytest.mark.full

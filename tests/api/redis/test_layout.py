@@ -2,6 +2,7 @@
 copy of those tables."""
 import contextlib
 import pathlib
+import re
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -14,10 +15,8 @@ from api.redis.test_batch_script import BODY, Batched, batch_script
 
 SETTINGS = "core/api/topic_settings.def"
 LAYOUT = "server/redis/lua/arguments.def"
-SOURCES = (SETTINGS, "core/base/status.def", "cmake/topic_settings.cmake",
-           "core/policy/finished_sets.def",
-           "server/redis/embed.cmake", "server/redis/includes.cmake", "server/redis/names.cmake",
-           "server/redis/lazy.cmake", "server/redis/unused.cmake")
+RULES = "core/policy/finished_sets.def"
+SOURCES = (SETTINGS, RULES, "core/base/status.def")
 
 
 @pytest.fixture
@@ -30,6 +29,7 @@ def changed(root: pathlib.Path, path: str, old: str, new: str) -> pathlib.Path:
     """Returns the directory of the scripts in a copy of the sources with one change."""
     lua = root / "server/redis/lua"
     shutil.copytree(ROOT / "server/redis/lua", lua)
+    shutil.copytree(ROOT / "server/redis/bundler", lua.parent / "bundler")
     for source in SOURCES:
         (root / source).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / source, root / source)
@@ -54,16 +54,22 @@ def test_an_unknown_name_fails_the_build(tmp_path: pathlib.Path, capfd: pytest.C
     (tmp_path / "bad.lua").write_text(f"local a\nreturn {name}\n")
     with pytest.raises(subprocess.CalledProcessError):
         embedded(tmp_path / "bad.lua")
-    assert "unknown name" in capfd.readouterr().err
+    assert re.search(r"bad\.lua:2: .*unknown name", capfd.readouterr().err)
 
 
-def test_a_position_cannot_have_two_names(tmp_path: pathlib.Path,
-                                          capfd: pytest.CaptureFixture[str]) -> None:
-    lua = changed(tmp_path, LAYOUT, "RK_MSG_DEBOUNCE)",
-                  "RK_MSG_DEBOUNCE, RK_TRIAL = RK_MSG_DEBOUNCE)")
+@pytest.mark.parametrize("path, old, new, message", [
+    (LAYOUT, "(MSG, 0,", "(MSG, 0, RK_FIRST, RK_TRIAL = RK_FIRST,", "cannot share"),
+    (LAYOUT, "(ORIGIN, RK_MSG_END", "(ORIGIN, RK_BOGUS_END", "unknown name RK_BOGUS_END"),
+    (SETTINGS, "visibility_ms, DURATION, 30000", "visibility_ms, DURATION, RK_DAY_MS", "a number"),
+    (RULES, "NAMES, 50, 0, 0", "NAMES, 50, 1, 0", "cannot follow")])
+def test_a_mistake_in_a_table_fails_the_build(
+        tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str], path: str, old: str, new: str,
+        message: str) -> None:
+    lua = changed(tmp_path, path, old, new)
+    line = (ROOT / path).read_text().partition(old)[0].count("\n") + 1
     with pytest.raises(subprocess.CalledProcessError):
         script("clock.lua", lua=lua)
-    assert "cannot share" in capfd.readouterr().err
+    assert re.search(f"{path}:{line}: .*{message}", capfd.readouterr().err)
 
 
 @pytest.mark.full

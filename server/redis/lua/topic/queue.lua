@@ -1,8 +1,8 @@
 -- What all topic scripts share: this part has topics and messages.
 --
 -- Redis runs a script from its first line on each call, so the build defers each function until its
--- first use: see lazy.cmake. Code that most topics never need is inside a function that builds its
--- module on first use.
+-- first use: see bundler/lazy.py. Code that most topics never need is inside a function that builds
+-- its module on first use.
 --
 -- A message is ready, delayed or in flight; of an ordering group only the oldest can be
 -- handed out. What can be handed out ("poppable") stands in a list for each priority, in
