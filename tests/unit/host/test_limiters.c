@@ -110,19 +110,25 @@ static void test_changed_parameters_keep_taken_tokens(void **state)
     assert_int_equal(drain(state, &take), 1);
 }
 
+/* A granted take refills the time since the previous grant at its own rate, so a slower one
+ * forfeits the difference. The limiter grants all other tokens of the highest rate. */
 static void test_mixed_parameters_stay_below_the_largest(void **state)
 {
     struct rk_random random;
-    uint64_t granted = 0;
+    uint64_t granted = 0, granted_ms = 0, forfeited = 0; /* in 1/700 of a token */
     rk_random_init(&random, 1);
     for (uint64_t ms = 0; ms <= 10000; ms++) {
         uint64_t scale = 1 + rk_random_next(&random) % 7;
         struct rk_take take =
             take_of(ms % 2 == 0 ? 70 : 10 * scale, 700, 1 + rk_random_next(&random) % 50);
         take.now_ms += ms;
-        granted += drain(state, &take);
+        uint64_t count = drain(state, &take);
+        if (count == 0) continue;
+        granted += 700 * count;
+        forfeited += (70 - take.limit.rate) * (ms - granted_ms);
+        granted_ms = ms;
     }
-    assert_in_range(granted, 600, 1000 + 50);
+    assert_in_range((granted + forfeited) / 700, 1000, 1000 + 50);
 }
 
 static void test_each_period_has_its_own_limiter(void **state)
