@@ -39,6 +39,7 @@ struct leadership {
     const struct sim_node *node;
     uint64_t term;
     uint32_t reelection_count; /* how often the faulty node has succeeded itself */
+    uint64_t reelected_us;     /* when it last did */
 };
 
 struct run {
@@ -294,17 +295,24 @@ static void leadership_observe(struct run *run, uint32_t group)
     if (!sim_node_is_up(node) || !rk_host_leads(node->host, group)) return;
     uint64_t term = rk_host_term(node->host, group);
     if (term <= last->term) return;
-    last->reelection_count += node == last->node && node->at == run->at;
+    if (node == last->node && node->at == run->at) {
+        last->reelection_count++;
+        last->reelected_us = run->sim->now_us;
+    }
     last->node = node;
     last->term = term;
 }
 
 /* A slow link can make a leader step down, and win again before another node campaigns.
- * Each election restarts the leases of its group: see docs/concepts/known-issues.md. */
+ * Each election restarts the leases of its group: see docs/concepts/known-issues.md. The
+ * holder's limit allows for one restart. After more, its lease counts from the last one. */
 static bool must_expire(const struct run *run, const struct sim_holder *holder)
 {
-    return run->scope == ONE && (run->fault != SLOW_LINK ||
-                                 run->leaderships[holder->group].reelection_count < 2);
+    const struct leadership *last = &run->leaderships[holder->group];
+    if (run->scope != ONE) return false;
+    if (run->fault != SLOW_LINK || last->reelection_count < 2) return true;
+    return (run->sim->now_us - last->reelected_us) / 1000 >
+           holder->length_ms + SIM_EXPIRY_SLACK_MS;
 }
 
 static void step(struct run *run)
