@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"rukun.invalid/rukun/internal/clock"
 	"rukun.invalid/rukun/internal/cluster"
 	"rukun.invalid/rukun/internal/transport"
 )
@@ -154,7 +155,7 @@ func (c *Client) Close() error {
 
 // drain waits for the calls and background tasks, and reports whether they all ended in time.
 func (c *Client) drain() bool {
-	timer := time.NewTimer(closeTimeout)
+	timer := time.NewTimer(clock.Stretched(closeTimeout))
 	defer timer.Stop()
 	c.mu.Lock()
 	defer c.mu.Unlock()

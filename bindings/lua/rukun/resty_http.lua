@@ -16,6 +16,11 @@ local PING_HEAD = "POST /lock/info HTTP/1.1\r\nContent-Type: application/json\r\
 
 local http = {}
 
+--- Lets tests on a busy machine extend the time that a node has to respond.
+function http.stretch(factor)
+    CONNECT_MS, PING_MS = CONNECT_MS * factor, PING_MS * factor
+end
+
 local function read_chunks(socket)
     local parts = {}
     while true do

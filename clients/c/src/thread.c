@@ -5,6 +5,7 @@
 #include "exit.h"
 #include "session/session.h"
 #include "topology/discovery.h"
+#include "util/stretch.h"
 
 #include <event2/event.h>
 #include <stdio.h>
@@ -32,7 +33,7 @@ static void shut_down(struct rukun_client *client)
     const struct rk_calls *calls = client->calls;
     rk_io_end_callers(client);
     rk_session_close(client);
-    uint64_t until = rk_now_ms() + CLOSE_MS;
+    uint64_t until = rk_now_ms() + rk_stretched_ms(CLOSE_MS);
     rk_io_turn(client, true);
     while (rk_now_ms() < until && calls->deadlines.count > 0)
         rk_io_once(client, until, true);

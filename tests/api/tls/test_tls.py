@@ -91,8 +91,9 @@ def test_others_speak_to_it(node, authority):
 
 
 def test_clients_speak_to_it(node, authority, monkeypatch, tmp_path):
+    # Without a scheme, the client tries HTTP only after its RPC handshake has timed out.
     for endpoint in (f"tls://{node.rpc}", node.rpc, f"https://{node.http}", node.http):
-        with rukun.Client(endpoint, ca=authority.ca, deadline=5) as client:
+        with rukun.Client(endpoint, ca=authority.ca, deadline=60) as client:
             with client.lock("a lock") as lock:
                 assert lock.fence
             client.cache().put("large", bytes(900_000))

@@ -1,12 +1,23 @@
 """What the fixtures do differently in the gate, which is a run of pytest with `-m gate`."""
 
-#: A stall of a busy machine is shorter than this, and therefore causes no election.
-ELECTION_TIMEOUT_MS = 3000
+import os
+
+#: An election starts after two thirds of this. A stall of a busy machine is shorter.
+ELECTION_TIMEOUT_MS = 6000
 #: The gate shares the machine between its steps, so it stretches the timers of conformance tests.
 TIMER_FACTOR = 3
+#: Multiplies the 1 s that an SDK gives a node to connect, to respond to a ping, or to close a
+#: session. A stall therefore makes no SDK reconnect and resend its requests.
+SDK_FACTOR = 5
+STRETCH = "RUKUN_TEST_STRETCH"
 
 is_active = False
 is_in_test = False  # in the setup or body of a test, but not in its teardown
+
+
+def stretch_sdks(is_stretched: bool) -> None:
+    """Applies to the processes that start later. librukun reads the variable when it is loaded."""
+    os.environ[STRETCH] = str(SDK_FACTOR if is_stretched else 1)
 
 
 class FaultInGate(RuntimeError):

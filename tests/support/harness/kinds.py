@@ -42,6 +42,7 @@ def kind_of(item: pytest.Function) -> tuple[str, str]:
 
 def pytest_configure(config: pytest.Config) -> None:
     gate.is_active = config.option.markexpr == "gate"
+    gate.stretch_sdks(gate.is_active)
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m deselects
@@ -52,7 +53,9 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_setup() -> Iterator[None]:
+def pytest_runtest_setup(item: pytest.Item) -> Iterator[None]:
+    if "sdk" in getattr(item, "fixturenames", ()):  # Nightly steps repeat scenarios of the gate.
+        gate.stretch_sdks(item.stash[KIND][0] == "gate")
     gate.is_in_test = True
     yield
 
@@ -60,4 +63,5 @@ def pytest_runtest_setup() -> Iterator[None]:
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_teardown() -> Iterator[None]:
     gate.is_in_test = False
+    gate.stretch_sdks(gate.is_active)
     yield

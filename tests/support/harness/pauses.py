@@ -16,8 +16,12 @@ from collections.abc import Iterator
 
 import pytest
 
-PAUSE_SECONDS_MAX = 0.3  # much less than the gate's election timeout
+PAUSE_SECONDS_MAX = 0.3
 GAP_SECONDS_MAX = 0.2
+#: Longer than the 1.4 s after which an SDK usually resends, and shorter than the timers of gate.py.
+LONG_PAUSE_SECONDS = 2
+#: The range of seconds between long pauses. Two in a row could add up to an election.
+LONG_GAP_SECONDS = 2, 20
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_ALL = 0x40000000  # __WALL
 
@@ -65,9 +69,14 @@ def pause_tree(root: int) -> None:
     status = os.waitpid(root, WAIT_ALL)[1]
     ptrace(PTRACE_DETACH, root, 0 if status >> 16 else os.WSTOPSIG(status))
     print(flush=True)
+    long_at = time.monotonic() + random.uniform(*LONG_GAP_SECONDS)
     while not select.select([sys.stdin], [], [], random.uniform(0, GAP_SECONDS_MAX))[0] and \
             os.getppid() == root:
-        pause(list(choose(root)), random.uniform(0, PAUSE_SECONDS_MAX))
+        if time.monotonic() < long_at:
+            pause(list(choose(root)), random.uniform(0, PAUSE_SECONDS_MAX))
+        else:
+            pause(list(choose(root)), LONG_PAUSE_SECONDS)
+            long_at = time.monotonic() + random.uniform(*LONG_GAP_SECONDS)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -297,7 +297,11 @@ class Cluster:
         self.flags = list(flags)
         if "--disk-reserve-bytes" not in self.flags:
             self.flags += ["--disk-reserve-bytes", "1048576"]
-        if gate.is_active and size > 1 and "--election-timeout-ms" not in self.flags:
+        self._awaits_placement = gate.is_active and size > 1
+        if gate.is_active and size > 1:
+            if "--election-timeout-ms" in self.flags:  # for the fault tests that share a fixture
+                at = self.flags.index("--election-timeout-ms")
+                del self.flags[at:at + 2]
             self.flags += ["--election-timeout-ms", str(gate.ELECTION_TIMEOUT_MS)]
         self.redis = None
         if ENGINE != "embedded" and "--engine" not in self.flags:
@@ -344,9 +348,23 @@ class Cluster:
 
         try:
             wait_until(check, timeout, "all nodes ready")
+            if self._awaits_placement and nodes == self.nodes:
+                wait_until(self._are_leaders_placed, timeout, "the placement of the leaders")
+            self._awaits_placement = False
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.logs()}") from None
         return self
+
+    def _are_leaders_placed(self):
+        """After a stall during the bootstrap, the nodes would move a leader during a test."""
+        state = self.nodes[0].get("/raft/state")
+        if state.status != 200:  # It needs a token.
+            return True
+        leaders = [group["leader"] for group in state["groups"]]
+        if "spread" in self.flags:
+            return all(name == self.nodes[i % len(self.nodes)].name
+                       for i, name in enumerate(leaders))
+        return len(set(leaders)) == 1
 
     def wait_version(self):
         """Until every running node accepts requests, even if its Redis keeps it unready."""

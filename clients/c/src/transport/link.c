@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "net/envelope.h"
+#include "util/stretch.h"
 
 #define RECONNECT_FIRST_MS  20
 #define RECONNECT_MAX_MS    500
@@ -425,7 +426,7 @@ static void on_event(struct bufferevent *stream, short what, void *context)
     struct rk_link *link = context;
     if (what & BEV_EVENT_CONNECTED) {
         int on = 1;
-        long limit_ms = (long)RK_HELLO_MS << link->slow_handshakes;
+        long limit_ms = (long)rk_stretched_ms(RK_HELLO_MS) << link->slow_handshakes;
         struct timeval limit = {limit_ms / 1000, (limit_ms % 1000) * 1000};
         (void)setsockopt(bufferevent_getfd(stream), IPPROTO_TCP, TCP_NODELAY, &on,
                          sizeof(on));
@@ -468,7 +469,7 @@ static void stream_ended(struct rk_link *link, short what)
 static struct timeval connect_limit(const struct rk_link *link)
 {
     bool is_hasty = link->next != NULL && link->failures == 0;
-    long limit_ms = is_hasty ? RK_CONNECT_HASTY_MS : RK_CONNECT_MS;
+    long limit_ms = is_hasty ? RK_CONNECT_HASTY_MS : (long)rk_stretched_ms(RK_CONNECT_MS);
     return (struct timeval){limit_ms / 1000, (limit_ms % 1000) * 1000};
 }
 

@@ -6,6 +6,7 @@
 #include <event2/bufferevent.h>
 
 #include "net/envelope.h"
+#include "util/stretch.h"
 
 #define ASK_MS      400  /* of silence, while an answer is due at any moment */
 #define ASK_WAIT_MS 2000 /* while all that is awaited may take long */
@@ -51,8 +52,8 @@ static uint64_t due(const struct rk_link *link)
     /* The check outlives an abandoned call, or short deadlines would keep preventing it. */
     if (link->sent_count == 0 && !link->is_suspect && !link->has_asked) return UINT64_MAX;
     if (link->pinged_ms != 0 && link->reading_ms > link->pinged_ms)
-        return link->reading_ms + SILENT_MS;
-    if (link->pinged_ms != 0) return link->pinged_ms + SILENT_MS;
+        return link->reading_ms + rk_stretched_ms(SILENT_MS);
+    if (link->pinged_ms != 0) return link->pinged_ms + rk_stretched_ms(SILENT_MS);
     return link->quiet_ms + (is_urgent(link) ? ASK_MS : ASK_WAIT_MS);
 }
 

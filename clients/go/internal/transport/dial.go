@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/clock"
 	"rukun.invalid/rukun/internal/msgpack"
 )
 
@@ -43,7 +44,7 @@ type Dialer struct {
 // because a node with a queue of handshakes would otherwise work only on abandoned ones.
 func (d *Dialer) limitHandshake(ctx context.Context) (context.Context, func()) {
 	doublings := atomic.LoadInt32(&d.doublings)
-	limited, cancel := context.WithTimeout(ctx, handshakeTimeout<<doublings)
+	limited, cancel := context.WithTimeout(ctx, clock.Stretched(handshakeTimeout)<<doublings)
 	return limited, func() {
 		if limited.Err() != nil && d.Credentials != nil && doublings < maxHandshakeDoublings {
 			atomic.StoreInt32(&d.doublings, doublings+1)
@@ -111,7 +112,7 @@ func (d *Dialer) eachAddress(ctx context.Context, attempt Attempt,
 	}
 	best, mayRecover := &Failure{Unreachable, "the name has no address"}, false
 	for i, ip := range startingAfter(ips, attempt.After) {
-		timeout := connectTimeout
+		timeout := clock.Stretched(connectTimeout)
 		if attempt.Quick && i < len(ips)-1 {
 			timeout = quickConnectTimeout
 		}

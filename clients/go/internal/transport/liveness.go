@@ -1,6 +1,10 @@
 package transport
 
-import "time"
+import (
+	"time"
+
+	"rukun.invalid/rukun/internal/clock"
+)
 
 // A frozen node or a lost machine does not close its connections, so a connection pings a node
 // that owes a response and stays silent. Silence is counted in ticks instead of elapsed time,
@@ -9,7 +13,7 @@ const (
 	livenessTick      = 100 * time.Millisecond
 	ticksUntilPing    = 4
 	ticksUntilPingAll = 20 // if all pending requests are long polls
-	ticksAfterPing    = 10
+	pingTimeout       = time.Second
 
 	// minBacklog is the amount of unsent data whose shrinking shows that the node is reading. The
 	// kernel of a frozen node still accepts small requests.
@@ -98,7 +102,7 @@ func (c *Conn) tick(backlog int64) bool {
 		l.running, l.silence, l.reading = false, 0, 0
 		return true
 	case l.pinged:
-		if l.silence >= ticksAfterPing {
+		if l.silence >= int(clock.Stretched(pingTimeout)/livenessTick) {
 			return false
 		}
 	case l.silence >= ticksUntilPingAll || l.owed && l.silence >= ticksUntilPing:

@@ -6,6 +6,7 @@ import type { Call } from "../core/call";
 import { Alarm, now } from "../core/clock";
 import { ignore } from "../core/core";
 import type { Settings } from "../core/options";
+import { stretched } from "../core/stretch";
 import { nextTick } from "../core/timers";
 import { problemText, RukunError } from "../errors";
 import type { Problem } from "../generated/api";
@@ -253,7 +254,7 @@ export class Connection {
       if (time < pingAt) return this.watchdog.set(pingAt);
       this.ping();
     }
-    let closeAt = Math.max(this.pingedAt ?? time, this.readingUntil) + PING_TIMEOUT_MS;
+    let closeAt = Math.max(this.pingedAt ?? time, this.readingUntil) + stretched(PING_TIMEOUT_MS);
     for (const size of this.sizes.values()) closeAt += size / BYTES_PER_MS_MIN;
     if (this.calls.size + this.cancelled.size >= BACKLOG_CALLS) closeAt += BACKLOG_MS;
     if (time >= closeAt) this.close(FROZEN);

@@ -3,6 +3,7 @@
 import { lookup } from "node:dns/promises";
 import { connect as connectTcp, isIP, Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls, TLSSocket } from "node:tls";
+import { stretched } from "../core/stretch";
 import { clearInterval, setImmediate, setInterval } from "../core/timers";
 import { splitAddress } from "./endpoints";
 import { Credentials, explainMismatch } from "./tls";
@@ -97,7 +98,7 @@ export class Dialer {
     const failures = new Map<string, DialError>();
     for (const [index, ip] of ips.entries()) {
       if (this.isClosed) throw new DialError("unreachable", "client is closed");
-      const limitMs = isHasty && index < ips.length - 1 ? HASTY_STEP_MS : STEP_MS;
+      const limitMs = isHasty && index < ips.length - 1 ? HASTY_STEP_MS : stretched(STEP_MS);
       try {
         return await this.attempt(this.open(host, ip, port), limitMs, handshake);
       } catch (error) {
@@ -175,11 +176,11 @@ export class Dialer {
       socket.once("connect", () => {
         silence = "no response";
         isConnected = true;
-        leftMs = stepMs;
+        leftMs = stretched(stepMs);
       });
       socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
         kind = "other_protocol";
-        leftMs = stepMs;
+        leftMs = stretched(stepMs);
         handshake(socket).then(succeed, fail);
       });
     });

@@ -11,6 +11,8 @@ import os
 import pathlib
 from collections.abc import Callable, Sequence
 
+from harness import gate
+
 from .deployment import Certificates, Deployment
 from .drivers import Driver, Launch, Process
 from .group import Group
@@ -35,14 +37,18 @@ def build_once(driver: Driver, directory: pathlib.Path) -> Launch:
     return command, environment
 
 
+def _key(driver: Driver) -> tuple[str, str | None]:
+    return driver.name, os.environ.get(gate.STRETCH)
+
+
 class Runner:
-    """Keeps one process per driver for all scenarios."""
+    """Keeps one process per driver for all scenarios of the gate, and one for the others."""
 
     def __init__(self, directory: pathlib.Path, certificates: Certificates):
         self._directory = directory
         self._environment = {"CONFORMANCE_CA": certificates.ca}
         self._builds: dict[str, concurrent.futures.Future[Launch]] = {}
-        self._processes: dict[str, Process] = {}
+        self._processes: dict[tuple[str, str | None], Process] = {}
 
     def launch(self, driver: Driver) -> Launch:
         """Raises the build's error every time."""
@@ -56,9 +62,9 @@ class Runner:
 
     def sdk(self, driver: Driver, deployment: Deployment, group: Group) -> Sdk:
         launch = self.launch(driver)
-        if driver.name not in self._processes:
-            self._processes[driver.name] = Process(launch, self._environment)
-        return Sdk(driver, launch, self._processes[driver.name], deployment, group)
+        if _key(driver) not in self._processes:
+            self._processes[_key(driver)] = Process(launch, self._environment)
+        return Sdk(driver, launch, self._processes[_key(driver)], deployment, group)
 
     def run(self, scenario: Callable[[Sdk], object], drivers: Sequence[Driver],
             deployment: Deployment) -> dict[str, Outcome]:
@@ -82,7 +88,7 @@ class Runner:
             if not sdk.process.is_running:
                 outcome.error = outcome.error or RuntimeError("the driver has exited")
             if outcome.error is not None:  # its commands may still be running
-                self._processes.pop(driver.name).close()
+                self._processes.pop(_key(driver)).close()
         return outcome
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""The driver for the Go SDK. It exits at the first data race, which fails the scenario."""
+"""The driver for the Go SDK. If GOFLAGS has -race, a data race ends it and fails the scenario."""
 
 import pathlib
 import subprocess
@@ -12,6 +12,6 @@ OFFERS = {"shutdown_timeout", "declarations", "cancel_with_job", "bad_options", 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:
     program = str(directory / "driver")
-    subprocess.run(["go", "build", "-race", "-buildvcs=false", "-o", program],
+    subprocess.run(["go", "build", "-tags=rukun_stretch", "-buildvcs=false", "-o", program],
                    cwd=pathlib.Path(__file__).parent, check=True)
     return [program], {"GORACE": "halt_on_error=1 atexit_sleep_ms=0"}

@@ -9,6 +9,8 @@ local operations, clients = common.operations, common.clients
 
 local POLL_SECONDS = 0.002
 
+require("rukun.resty_http").stretch(tonumber(os.getenv("RUKUN_TEST_STRETCH")) or 1)
+
 function operations.connect(command)
     clients[command.id] = resty.new({
         endpoints = command.endpoints, token = command.token, token_file = command.token_file,

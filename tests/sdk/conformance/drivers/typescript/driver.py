@@ -16,4 +16,5 @@ OFFERS = {"shutdown_timeout", "declarations", "bad_options", "timed_polls",
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
     """The output stays in the repository, where Node can resolve "rukun"."""
     subprocess.run([ROOT / "tests/sdk/build-typescript", pathlib.Path(__file__).parent], check=True)
-    return ["node", str(ROOT / "build/conformance-typescript/main.js")], {}
+    return ["node", "--require", str(pathlib.Path(__file__).with_name("stretch.js")),
+            str(ROOT / "build/conformance-typescript/main.js")], {}
