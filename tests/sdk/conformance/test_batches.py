@@ -44,10 +44,7 @@ def test_only_a_batch_that_is_not_atomic_exceeds_the_limit(sdk):
 def test_large_messages_take_several_requests(sdk):
     proxy, topic = sdk.proxy(), sdk.topic()
     publish(sdk.connect(proxy), topic, ["x" * 200_000] * 5, atomic=False).result()
-    # A client resends a request under the same ID if its node stalls.
-    sizes = {it.request["seq"]: len(it.request["messages"])
-             for it in proxy.exchanges("queue.publish")}
-    assert list(sizes.values()) == [2, 2, 1]
+    assert [len(it.request["messages"]) for it in proxy.exchanges("queue.publish")] == [2, 2, 1]
 
 
 def test_a_batch_that_fails_in_part_can_be_repeated(sdk):

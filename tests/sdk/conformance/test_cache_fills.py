@@ -74,7 +74,7 @@ class Expired:
         first.event()
         first.control("resume", value=encode("old"))
         first.result()
-        put = self.proxy.exchanges("cache.put")[0]  # a stall makes the client resend it
+        (put,) = self.proxy.exchanges("cache.put")
         self.entry = {"cache": self.fill["cache"], "key": put.request["key"]}
         self.fill["ttl_ms"] = LONG_MS
         sdk.wait(lambda: self.read().get("stale") or not self.read()["found"], "the TTL ends")

@@ -40,7 +40,7 @@ def test_a_read_allows_a_stale_copy_only_by_the_option(sdk: Sdk, stale_reads: bo
     client = sdk.connect(proxy, stale_reads=stale_reads)
     client.do("cache.put", **entry, value=7)
     assert client.do("cache.get", **entry)["value"] == 7
-    read = proxy.exchanges("cache.get")[0]
+    (read,) = proxy.exchanges("cache.get")
     assert read.request.get("consistency") == ("position" if stale_reads else None)
 
 

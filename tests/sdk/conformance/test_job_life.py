@@ -51,17 +51,13 @@ def wait_for_log(sdk: Sdk, text: str) -> None:
 def test_an_unreceived_delivery_uses_no_attempt(sdk: Sdk, has_expired: bool) -> None:
     proxy, topic = sdk.proxy(), sdk.topic(deliveries_max=1)
     message = publish(sdk, topic, 1)
-    forwarded = []  # the requests that precede the outage
-    drop = DropResponse(when=lambda _: forwarded.extend(proxy.exchanges("queue.consume")) or True)
-    outage = Reject("unavailable", times=float("inf"))
+    drop, outage = DropResponse(), Reject("unavailable", times=float("inf"))
     proxy.script("queue.consume", drop, outage)
     client = sdk.connect(proxy, deadline_ms=scaled(1000))
     while not drop.reached.is_set():  # A busy machine can miss the deadline before it sends.
         client.start("queue.take", topic=topic, wait_ms=0,
                      visibility_ms=100 if has_expired else LONG_MS).error()
-    accepted = [it for it in forwarded if (it.response or {}).get("code") != "not_leader"]
-    if len(accepted) == 1:  # After a slow response, the retry may have undone the delivery.
-        sdk.wait_for_stats(topic, **{"dead" if has_expired else "in_flight": 1})
+    sdk.wait_for_stats(topic, **{"dead" if has_expired else "in_flight": 1})
     outage.times = 0
     sdk.wait_for_stats(topic, ready=1, dead=0)
     assert sdk.admin("queue.job", id=message)["failures"] == 0

@@ -1,7 +1,6 @@
 """An acquisition never returns a lock that the client knows it has lost."""
 
 import pytest
-from harness.conformance.drivers import SdkError
 from harness.conformance.proxy import HoldRequest, HoldResponse
 from harness.conformance.sdk import LONG_MS, Lock, Sdk, scaled
 
@@ -77,18 +76,8 @@ def test_a_grant_that_is_confirmed_after_its_limit(sdk: Sdk, limit: str) -> None
     renewal.wait()
     successor = other.lock(name)
     renewal.release()
-    # After a stall, the SDK repeats the renewal. If that is rejected, it waits again.
-    sdk.wait(lambda: command.finished.is_set() or len(proxy.exchanges("lock.renew")) > 1,
-             "the SDK reacts to the late response")
+    assert command.error().code == "lost"
     assert sdk.holders(name) == [successor.fence]
-    if len(proxy.exchanges("lock.renew")) == 1:
-        assert command.error().code == "lost"
-        return
-    successor.release()
-    try:
-        assert command.result()["fence"] > successor.fence
-    except SdkError as error:
-        assert error.code == "lost"
 
 
 @needs("sessions")

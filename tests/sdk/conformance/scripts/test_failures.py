@@ -58,13 +58,8 @@ def test_a_mistake_in_a_handler_fails_its_job_with_advice(sdk, crash, reason, re
 def test_a_job_whose_own_snooze_is_invalid_is_not_acked(sdk):
     script = Worker(sdk)
     script.ignored.add("queue.return")  # An SDK can leave the check to the node.
-    error = script.runs("a").start("job.snooze", delay_ms=400 * 86_400_000).error()
-    if error.outcome == "not_done":
-        reason_after(script)
-    else:  # After a stall, the SDK has resent the request, and cannot know that it must nack.
-        script.ignored.add("queue.nack")
-        script.handler_ends("a")
-        script.stops()
+    script.runs("a").start("job.snooze", delay_ms=400 * 86_400_000).error()
+    reason_after(script)
 
 
 def test_a_progress_report_that_cannot_be_encoded_fails_only_that_call(sdk):

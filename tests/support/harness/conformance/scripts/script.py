@@ -33,8 +33,7 @@ class Request:
     def __init__(self, name: str, fields: Fields, held: Intercepted):
         self.name = name
         self.fields = fields
-        #: The SDK may then report any error with an unknown outcome.
-        self.was_resent = False
+        self._was_resent = False
         self._held = held
         self._is_forbidden = False
         self._answer: Callable[[Intercepted], None] | None = None
@@ -72,11 +71,11 @@ class Request:
         """Takes over a request if it repeats this one, whose connection has closed.
 
         After the unknown outcome, a worker may even repeat a forbidden request with a new ID."""
-        is_retry = self.was_resent and self._is_forbidden
+        is_retry = self._was_resent and self._is_forbidden
         if not (is_retry or self._held.is_disconnected()) or \
                 _identity(held, is_retry) != _identity(self._held, is_retry):
             return False
-        self._held, self.was_resent = held, True
+        self._held, self._was_resent = held, True
         if self._answer is not None:
             self._answer(held)
         return True
@@ -182,7 +181,7 @@ class Script:
                 self._changed.notify_all()
 
     def _is_resent(self, held: Intercepted) -> bool:
-        """After a stall of the machine, a client reconnects and resends its pending requests.
+        """Outside the gate, a stall makes a client reconnect and resend its pending requests.
 
         Without a request ID, only an open request or the latest one can still be pending."""
         latest = [it for it in self._requests if it.name not in self.unordered][-1:]

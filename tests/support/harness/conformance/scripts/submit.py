@@ -36,6 +36,5 @@ class Submit(Script):
 
     def fails(self, code: str, outcome: str) -> None:
         error = self.call.error()
-        assert error.code == code, error
-        assert error.outcome == outcome or any(it.was_resent for it in self._requests), error
+        assert (error.code, error.outcome) == (code, outcome), error
         self.forbid()
