@@ -28,11 +28,13 @@ check                 full    cpu 600 3000
 unit/gcc              default cpu 250 1800
 unit/asan             full    cpu 1300 3600
 model                 default cpu 200 1800
-api                   default api 550 2400
-sdk                   default sdk 350 2400
-compat/latest         default sdk 200 1200
+tour/api              default api 100 900
+tour/sdk              default sdk 100 900
 smoke                 default api 50  600
-docs                  default cpu 150 1200
+api                   full    api 550 2400
+sdk                   full    sdk 350 2400
+compat/latest         full    sdk 200 1200
+docs                  full    cpu 150 1200
 compat/rest           full    -   550 1800
 EOT
     # A nightly part has a time limit in minutes. Its budget is that time on one and a half CPUs.
@@ -49,7 +51,9 @@ seeds/raft-traces     5
 sanitizers/asan       50
 sanitizers/tsan       20
 sanitizers/nodes      40
+sanitizers/go         20
 matrix/deployments    20
+matrix/redis          15
 matrix/sdks           20
 matrix/tls            20
 matrix/sqs            20
@@ -57,6 +61,8 @@ matrix/sqs-clients    20
 matrix/adapters       20
 matrix/frameworks     30
 matrix/celery         20
+matrix/packaging      15
+matrix/newest         40
 matrix/inventory      10
 upgrades/comparison   20
 upgrades/rolling      30
@@ -75,7 +81,7 @@ stress/cluster-redis  20
 stress/redis-limits   20
 stress/clients        40
 stress/million-sets   20
-stress/pauses         30
+stress/pauses         45
 stress/placement      20
 EOT
 }
@@ -122,12 +128,33 @@ run_on() {
 node_tests=(tests/api tests/faults --ignore=tests/api/{redis,sqs,cli} --ignore=tests/faults/redis)
 redis_tests=(tests/api/redis tests/faults/redis)
 
+# These hardly depend on the engine, so only matrix/redis repeats them on Redis.
+engine_neutral=(tests/api/{tls,docs,nodes,tools})
+packaging_tests=(tests/sdk/bindings/test_{packaging,install,wheel}.py)
+
 main_drivers=c,python,go,typescript
 # They share the core of librukun with C and Python. OpenResty replays the scripts, and only the step
 # `matrix` runs its other scenarios.
 other_drivers=asyncio,lua
 sdk_scripts=tests/sdk/conformance/scripts
 basic_conformance=(tests/sdk/conformance/test_{locks,queues,caches,late_grants}.py)
+
+# The tour runs these files on both engines, and the steps api and sdk leave them out. It fails
+# unless every operation has succeeded: see tests/check/tour.py.
+tour_api=(
+    tests/api/protocols/test_{api,openapi,event_stream}.py
+    tests/api/queues/test_{dead_letters,debounce,fairness,fan_out_rules,schedules,several_topics}.py
+    tests/api/caches/test_{near,rate_limiter}.py
+    tests/api/{access/test_tokens_in_use,backup/test_backup,limits/test_quotas}.py
+    tests/api/{locks/test_lost_locks,monitoring/test_diagnosis,nodes/test_removed_node}.py
+    tests/api/{sets/test_job_set_life,tls/test_tls,ui/test_page}.py
+)
+tour_sqs=(tests/api/sqs/test_{messages,queues,move_tasks,sns}.py)
+tour_cli=(tests/api/cli/test_json_output.py)
+tour_sdk=(
+    tests/sdk/conformance/test_{locks,elections,queues,workers,debounce,tenants,caches,cache_tags}.py
+    tests/sdk/conformance/test_{job_{life,status,updates,sets,set_workflows},schedules_and_limits}.py
+)
 
 step_build() {
     configure_product
@@ -158,23 +185,41 @@ step_unit_asan() {
 
 step_model() { run_ctest "$build" -L 'sim|generative|twin'; }
 
-step_api() {
-    local engine
+check_tour() {
+    PYTHONPATH=$root/tests/support "$python" -B tests/check/tour.py "$RUKUN_TEST_TOUR" "$1"
+}
+
+# run_tour api|sdk FILE ...
+run_tour() {
+    local engine workers=$((workers < 3 ? workers : 3))
+    local -x RUKUN_TEST_TOUR=$reports/operations-$$.txt
     for engine in embedded redis; do
-        run_on "$engine" "${node_tests[@]}" -m gate
-        run_on "$engine" tests/api/sqs -m gate
+        run_on "$engine" "${@:2}" -m gate
+    done
+    variant coverage check_tour "$1"
+}
+
+step_tour_api() { run_tour api "${tour_api[@]}" "${tour_sqs[@]}" "${tour_cli[@]}"; }
+step_tour_sdk() { RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers run_tour sdk "${tour_sdk[@]}"; }
+
+step_api() {
+    local engine rest=("${node_tests[@]}" "${tour_api[@]/#/--ignore=}")
+    run_on embedded "${rest[@]}" -m gate
+    run_on redis "${rest[@]}" "${engine_neutral[@]/#/--ignore=}" -m gate
+    for engine in embedded redis; do
+        run_on "$engine" tests/api/sqs "${tour_sqs[@]/#/--ignore=}" -m gate
     done
     run_on embedded "${redis_tests[@]}" -m gate
-    run_on embedded tests/api/cli -m gate
+    run_on embedded tests/api/cli "${tour_cli[@]/#/--ignore=}" -m gate
 }
 
 step_sdk() {
     RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate \
-        --ignore "$sdk_scripts"
+        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--ignore=}"
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers,openresty run_on embedded "$sdk_scripts" -m gate
-    RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers workers=3 \
-        run_on redis "${basic_conformance[@]}" -m gate
-    run_on embedded tests/sdk/bindings -m gate
+    RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers workers=0 \
+        run_on redis tests/sdk/conformance/test_late_grants.py -m gate
+    run_on embedded tests/sdk/bindings "${packaging_tests[@]/#/--ignore=}" -m gate
     workers=3 run_on embedded tests/sdk/native -m gate
     workers=2 run_on embedded tests/sdk/adapters -m gate
     workers=2 run_on embedded tests/sdk/applications -m gate
@@ -219,8 +264,15 @@ step_faults_sqs-cli() {
     run_on embedded tests/api/cli -m faults
 }
 
+# The tests then build their own drivers, and a data race ends that of Go.
+detect_go_races() {
+    export GOFLAGS=-race
+    drivers+=/race
+}
+
 step_faults_sdk() {
     local workers=$fewer_workers
+    detect_go_races
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers run_on embedded tests/sdk/conformance -m faults
     run_on embedded tests/sdk/bindings -m faults
 }
@@ -287,6 +339,14 @@ step_sanitizers_nodes() {
     variant 'cluster with TSan' run_sanitized "$tsan" "${node_tests[@]}"
 }
 
+go_race_test=tests/sdk/native/test_go.py::test_unit_tests_with_the_race_detector
+
+step_sanitizers_go() {
+    detect_go_races
+    RUKUN_TEST_DRIVERS=go run_on embedded tests/sdk/conformance -m gate
+    workers=0 run_on embedded "$go_race_test"
+}
+
 # ---- nightly: matrix ---------------------------------------------------------------------
 
 basic_sqs=(tests/api/sqs -m 'not slow'
@@ -317,10 +377,12 @@ step_matrix_deployments() {
     run_on redis-everysec "${basic_sqs[@]}"
 }
 
+step_matrix_redis() { run_on redis "${engine_neutral[@]}" -m gate; }
+
 step_matrix_sdks() {
     local workers=$fewer_workers
     RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/sdk/conformance -m gate \
-        --ignore "$sdk_scripts"
+        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--ignore=}"
     RUKUN_TEST_DRIVERS=openresty run_on embedded tests/sdk/conformance -m 'not slow' \
         --ignore "$sdk_scripts"
 }
@@ -329,6 +391,7 @@ step_matrix_sdks() {
 # TLS. One thread does the TLS handshakes of a worker's proxies, so the timeouts are doubled here.
 step_matrix_tls() {
     local workers=$fewer_workers
+    detect_go_races
     export RUKUN_SLOW=${RUKUN_SLOW:-2}
     export RUKUN_TEST_OUTAGES=0,9,18,27,28,5,14,23 # each fault, duration and connection
     run_on redis+tls tests/sdk/conformance --ignore tests/sdk/conformance/test_planted_bugs.py
@@ -368,6 +431,10 @@ step_matrix_frameworks() {
     RUKUN_FRAMEWORKS_DIR=$frameworks run_pytest tests/deploy/frameworks --deselect "$celery_suite"
 }
 
+step_matrix_packaging() { workers=3 run_on embedded "${packaging_tests[@]}" -m gate; }
+
+step_matrix_newest() { tests/deploy/newest/run; }
+
 # Prints each step, and its runs of pytest and ctest instead of starting them. A step that calls a
 # run_ function must therefore do nothing else, apart from the functions that are replaced here.
 list_runs() (
@@ -376,7 +443,7 @@ list_runs() (
         (IFS=$'\t' && printf 'pytest\t%s\t%s\t%s\n' "$RUKUN_TEST_ENGINE" "$RUKUN_TEST_DRIVERS" "$*")
     }
     variant() { "${@:2}"; }
-    for name in cmd_check fetch_traces build_{bench,clang,tsan,arm64,dist}; do
+    for name in cmd_check check_tour fetch_traces build_{bench,clang,tsan,arm64,dist}; do
         eval "$name() { :; }"
     done
     RUKUN_TEST_ENGINE=embedded RUKUN_TEST_DRIVERS=
@@ -471,7 +538,7 @@ step_stress_clients() {
     for directory in api/cli sdk/bindings sdk/conformance; do
         run_slow embedded "tests/$directory"
     done
-    fewer_workers=2 run_slow embedded tests/sdk/native
+    fewer_workers=2 run_slow embedded tests/sdk/native --deselect "$go_race_test"
 }
 
 step_stress_million-sets() {
@@ -482,8 +549,10 @@ step_stress_million-sets() {
 # A test of the gate that fails here depends on timing.
 step_stress_pauses() {
     export RUKUN_TEST_PAUSES=1
-    step_api
+    step_tour_api
+    step_tour_sdk
     step_sdk
+    step_api
 }
 
 # Leaders spread only if the machine has idle CPUs, so this test runs alone.
@@ -520,7 +589,7 @@ cmd_where() {
 }
 
 cmd_test() {
-    local tier=default options=() tiers=() sections=(build run test docs)
+    local tier=default options=() tiers=() sections=(build run test)
     [[ $scale =~ ^[1-9][0-9]{0,3}$ ]] ||
         die "test: RUKUN_TEST_SCALE must be a whole number from 1 to 9999, not $scale"
     while (($#)); do
@@ -543,8 +612,8 @@ cmd_test() {
         esac
         shift
     done
-    [[ "$tier ${tiers[*]}" != *full* ]] || sections+=(test-full)
-    [[ "$tier ${tiers[*]}" != *nightly* ]] || sections+=(test-full test-all release)
+    [[ "$tier ${tiers[*]}" != *full* ]] || sections+=(test-full docs)
+    [[ "$tier ${tiers[*]}" != *nightly* ]] || sections+=(test-full docs test-all release)
     need_packages "${sections[@]}"
     mkdir -p "$log"
     exec env -C tests/support "$python" -B -m runner --tier "$tier" "${options[@]}" < <(steps)

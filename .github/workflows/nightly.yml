@@ -33,7 +33,7 @@ jobs:
   step:
     name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 210
+    timeout-minutes: 270
     strategy:
       fail-fast: false
       matrix:

@@ -93,7 +93,6 @@ def test_the_steps_have_every_verb():
             if not any(f"{line} ".startswith(f"{verb} ") for line, _ in STEPS)} == set()
 
 
-@pytest.mark.full
 def test_every_verb_prints_json(own_shell, redis_url, tmp_path):
     known = {"LOCK": '{"resource":"held","owner":"a"}', "PEER": f"127.0.0.1:{free_ports(1)[0]}",
              "REDIS": redis_url, "SET": '{"topic":"t","name":"s"}'}

@@ -90,10 +90,18 @@ def binary(application: pathlib.Path) -> pathlib.Path:
     return application / "examples"
 
 
-@pytest.mark.parametrize("length", ["-short", pytest.param("-short=false", marks=pytest.mark.slow)])
-def test_unit_tests_with_the_race_detector(length: str) -> None:
-    output = run("go", "test", "-race", "-vet=off", "-count=1", length, "./...", cwd=SDK)
+def assert_unit_tests_pass(*options: str) -> None:
+    output = run("go", "test", "-vet=off", "-count=1", *options, "./...", cwd=SDK)
     assert re.search(rf"^ok\s+{MODULE}\s", output, re.MULTILINE), output
+
+
+def test_short_unit_tests() -> None:
+    assert_unit_tests_pass("-short")
+
+
+@pytest.mark.slow
+def test_unit_tests_with_the_race_detector() -> None:
+    assert_unit_tests_pass("-race")
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)

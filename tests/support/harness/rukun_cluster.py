@@ -22,7 +22,7 @@ import tempfile
 
 import msgpack
 
-from harness import gate
+from harness import gate, tour
 from harness.crashes import NodeProcess
 from harness.paths import BUILD, DATA, ROOT
 from harness.ports import free_ports
@@ -191,6 +191,9 @@ class Node:
 
     def close(self, number=signal.SIGKILL, timeout=20.0):
         """Ends the process after a test. Unlike `end`, this is no fault."""
+        if tour.FILE and self.is_running:
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                tour.record_metrics(self.get("/metrics").body.decode())
         process, self.process = self.process, None
         if process is None:
             return None

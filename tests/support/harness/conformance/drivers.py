@@ -181,6 +181,8 @@ class Process:
         self._lock = threading.Lock()  # guards stdin
         self._pending: dict[int, Command] = {}
         self._failure = ""
+        #: The `op` of each command that has had a result or an event.
+        self.succeeded: set[str] = set()
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -208,6 +210,8 @@ class Process:
         try:
             for line in self._process.stdout:
                 message = json.loads(line, object_hook=_decode)
+                if "error" not in message:
+                    self.succeeded.add(self._pending[message["id"]].op)
                 if "event" in message:
                     self._pending[message["id"]].events.put(message["event"] or {})
                 else:

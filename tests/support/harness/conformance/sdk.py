@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from harness import gate
+from harness import gate, tour
 from harness.rukun_cluster import SLOW, Node, wait_until
 
 from .deployment import Deployment
@@ -254,6 +254,7 @@ class Sdk:
             command.finished.wait(self.process.patience)
         for proxy in self._proxies:
             proxy.release()
+        tour.record(self.driver.name, self.process.succeeded.copy())
         log = "".join(process.take_log() for process in [self.process, *self._processes])
         for process in self._processes:
             process.close()
