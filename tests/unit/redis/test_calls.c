@@ -84,7 +84,7 @@ static void answer(struct fake_link *link, const char *text)
     else if (strncmp(text, "WAIT ", 5) == 0)
         say_wait(link, node->waiting);
     else if (strstr(text, "rukun:meta") != NULL)
-        fake_write(link, "*3\r\n$1\r\n9\r\n$1\r\nc\r\n$1\r\n7\r\n");
+        fake_write(link, "*3\r\n$2\r\n12\r\n$1\r\nc\r\n$1\r\n7\r\n");
     else if (strncmp(text, "HGETALL", 7) == 0)
         fake_write(link, "*0\r\n");
     else if (strncmp(text, "HSET", 4) == 0)

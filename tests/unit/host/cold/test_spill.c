@@ -93,22 +93,29 @@ static void test_publishers_wait_for_a_slow_disk(void **state)
     traffic_drain("t", 0, 50 * REQUESTS);
 }
 
+/* A version below the floor cannot run beside the newest one, which is 0 here. */
+static void restart_all_as(struct cluster *cluster, uint32_t version)
+{
+    for (uint32_t i = 0; i < 3; i++) {
+        cluster_kill(cluster, i, RK_MEMFS_CRASH_KEEP_ALL);
+        cluster->nodes[i].machine_version = version;
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        cluster_start(cluster, i);
+    cluster_settle(cluster, 5000);
+}
+
 static void test_a_backlog_spills_after_an_upgrade(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_new((struct cluster_options){
         .nodes = 3, .groups = 3, .hot_bytes = HOT, .spill_bytes = SEGMENT});
     traffic = (struct traffic){.cluster = cluster};
-    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
-    cluster->nodes[2].machine_version = RK_BACKLOG_VERSION - 1;
-    cluster_start(cluster, 2);
-    cluster_settle(cluster, 5000);
+    restart_all_as(cluster, RK_BACKLOG_VERSION - 1);
     traffic_run(2100);
     traffic_publish("t", 0, 5000);
     assert_int_equal(traffic_metrics().spills, 0);
-    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
-    cluster->nodes[2].machine_version = 0;
-    cluster_start(cluster, 2);
+    restart_all_as(cluster, 0);
     for (int i = 0; i < 10000 && traffic_totals(0).segment_count == 0; i++)
         traffic_run(1);
     traffic_publish("t", 5000, 1);
