@@ -139,21 +139,26 @@ other_drivers=asyncio,lua
 sdk_scripts=tests/sdk/conformance/scripts
 basic_conformance=(tests/sdk/conformance/test_{locks,queues,caches,late_grants}.py)
 
-# The tour runs these files on both engines, and the steps api and sdk leave them out. It fails
+# The tour runs these tests on both engines, and the steps api and sdk leave them out. It fails
 # unless every operation has succeeded: see tests/check/tour.py.
 tour_api=(
-    tests/api/protocols/test_{api,openapi,event_stream}.py
+    tests/api/protocols/test_{api,event_stream}.py
+    tests/api/protocols/test_openapi.py::test_every_operation_succeeds
     tests/api/queues/test_{dead_letters,debounce,fairness,fan_out_rules,schedules,several_topics}.py
     tests/api/caches/test_{near,rate_limiter}.py
     tests/api/{access/test_tokens_in_use,backup/test_backup,limits/test_quotas}.py
     tests/api/{locks/test_lost_locks,monitoring/test_diagnosis,nodes/test_removed_node}.py
-    tests/api/{sets/test_job_set_life,tls/test_tls,ui/test_page}.py
+    tests/api/{sets/test_job_set_life,ui/test_page}.py
+    tests/api/tls/test_tls.py::test_others_speak_to_it
 )
 tour_sqs=(tests/api/sqs/test_{messages,queues,move_tasks,sns}.py)
 tour_cli=(tests/api/cli/test_json_output.py)
 tour_sdk=(
-    tests/sdk/conformance/test_{locks,elections,queues,workers,debounce,tenants,caches,cache_tags}.py
-    tests/sdk/conformance/test_{job_{life,status,updates,sets,set_workflows},schedules_and_limits}.py
+    tests/sdk/conformance/test_{locks,elections,caches,cache_tags,schedules_and_limits}.py
+    tests/sdk/conformance/test_{queues,workers,debounce,tenants,job_status,job_updates}.py
+    tests/sdk/conformance/test_job_life.py::test_{progress_outlasts_an_outage,a_harmless_run_clears_a_suspect}
+    tests/sdk/conformance/test_job_sets.py::test_{results_and_a_redrive,a_submit_that_differs}
+    tests/sdk/conformance/test_job_set_workflows.py::test_{on_abort_and_the_listings,a_dead_job_is_repaired}
 )
 
 step_build() {
@@ -191,7 +196,7 @@ check_tour() {
 
 # run_tour api|sdk FILE ...
 run_tour() {
-    local engine workers=$((workers < 3 ? workers : 3))
+    local engine workers=$fewer_workers
     local -x RUKUN_TEST_TOUR=$reports/operations-$$.txt
     for engine in embedded redis; do
         run_on "$engine" "${@:2}" -m gate
@@ -203,7 +208,7 @@ step_tour_api() { run_tour api "${tour_api[@]}" "${tour_sqs[@]}" "${tour_cli[@]}
 step_tour_sdk() { RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers run_tour sdk "${tour_sdk[@]}"; }
 
 step_api() {
-    local engine rest=("${node_tests[@]}" "${tour_api[@]/#/--ignore=}")
+    local engine rest=("${node_tests[@]}" "${tour_api[@]/#/--deselect=}")
     run_on embedded "${rest[@]}" -m gate
     run_on redis "${rest[@]}" "${engine_neutral[@]/#/--ignore=}" -m gate
     for engine in embedded redis; do
@@ -215,7 +220,7 @@ step_api() {
 
 step_sdk() {
     RUKUN_TEST_DRIVERS=$main_drivers run_on embedded tests/sdk/conformance -m gate \
-        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--ignore=}"
+        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--deselect=}"
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers,openresty run_on embedded "$sdk_scripts" -m gate
     RUKUN_TEST_DRIVERS=$main_drivers,$other_drivers workers=0 \
         run_on redis tests/sdk/conformance/test_late_grants.py -m gate
@@ -382,7 +387,7 @@ step_matrix_redis() { run_on redis "${engine_neutral[@]}" -m gate; }
 step_matrix_sdks() {
     local workers=$fewer_workers
     RUKUN_TEST_DRIVERS=$other_drivers run_on embedded tests/sdk/conformance -m gate \
-        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--ignore=}"
+        --ignore "$sdk_scripts" "${tour_sdk[@]/#/--deselect=}"
     RUKUN_TEST_DRIVERS=openresty run_on embedded tests/sdk/conformance -m 'not slow' \
         --ignore "$sdk_scripts"
 }

@@ -1,6 +1,7 @@
 """The OpenAPI document describes what a node does. The document drives these tests, so a new
 operation or field is covered without a change here."""
 
+import contextlib
 import json
 import pathlib
 import re
@@ -24,12 +25,18 @@ OPAQUE = {"id", "ids", "session", "after", "below", "fill_token", "position", "l
           "role", "to", "cron", "timezone"}
 
 
-@pytest.fixture(scope="module")
-def api(tmp_path_factory):
-    with Cluster(size=1, flags=admin_flags(tmp_path_factory.mktemp("openapi"))) as nodes:
+@contextlib.contextmanager
+def new_api(folder):
+    with Cluster(size=1, flags=admin_flags(folder)) as nodes:
         made = Api(nodes.wait_ready()["n1"])
         first = {"name": "first", "role": "admin"}
         wait_until(lambda: made.call("token.create", first).status == 200, what="the first token")
+        yield made
+
+
+@pytest.fixture(scope="module")
+def api(tmp_path_factory):
+    with new_api(tmp_path_factory.mktemp("openapi")) as made:
         yield made
 
 
@@ -564,6 +571,12 @@ def use_tls(api, folder):
     with Cluster(size=1, flags=["--tls", "prefer", "--tls-ca", folder / "ca.pem", "--tls-cert",
                                 folder / "n1.pem", "--tls-key", folder / "n1.key"]) as nodes:
         api.check("node.health", nodes.wait_ready()["n1"].get("/health"))
+
+
+def test_every_operation_succeeds(tmp_path):
+    with new_api(tmp_path) as api:
+        call_every_form(api)
+        change_members(api)
 
 
 @needs_events

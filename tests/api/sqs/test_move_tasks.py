@@ -121,6 +121,14 @@ def test_a_task_keeps_its_rate_and_is_cancelled_through_another_node(cluster, de
     assert dead.sqs.error("CancelMessageMoveTask", TaskHandle=handle).status == 404
 
 
+def test_a_cancelled_task_leaves_the_other_messages(cluster, dead, name):
+    dead.fill(cluster["n1"], 200)
+    dead.sqs.CancelMessageMoveTask(TaskHandle=dead.start(name, MaxNumberOfMessagesPerSecond=1))
+    task = dead.result()
+    assert task["Status"] == "CANCELLED"
+    assert count_of(dead.sqs, dead.url) == 200 - task[MOVED] > 0
+
+
 def test_a_message_without_a_destination_fails_the_task_and_stays(cluster, dead, name):
     for members, reason in (({}, "CouldNotDetermineMessageSource"),
                             ({"headers": {"rukun-source": name + "-gone"}}, NO_QUEUE)):

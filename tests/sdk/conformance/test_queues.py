@@ -98,6 +98,15 @@ def test_several_topics_in_strict_order(sdk: Sdk) -> None:
         job.do("job.ack")
 
 
+@needs("consume")
+def test_a_loop_yields_the_jobs_in_order(sdk: Sdk) -> None:
+    client, topic = sdk.connect(), sdk.topic(visibility_ms=LONG_MS)
+    sdk.admin("queue.publish", topic=topic, messages=[{"data": n} for n in range(3)])
+    jobs = client.jobs(client.start("queue.consume", topic=topic, count=3))
+    assert [job.data for job in jobs] == [0, 1, 2]
+    sdk.wait_for_stats(topic, acked=3, ready=0, in_flight=0)
+
+
 @needs("consume", "consume_batches")
 def test_leaving_a_loop_requeues_the_rest_of_its_batch(sdk: Sdk) -> None:
     client, topic = sdk.connect(), sdk.name("topic")

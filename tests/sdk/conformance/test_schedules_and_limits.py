@@ -17,12 +17,18 @@ def test_a_schedule_fires_until_it_is_deleted(sdk: Sdk) -> None:
     assert client.fails("schedule.run", name=name) == "not_found"
 
 
+def test_a_cron_schedule_is_due_in_the_future(sdk: Sdk) -> None:
+    name = sdk.name("schedule")
+    schedule = sdk.connect().do("schedule.set", name=name, topic=name, data=1, cron="30 9 1 1 *")
+    assert schedule["next_at_ms"] / 1000 > time.time()
+
+
 def test_a_cron_schedule_can_be_run_paused_and_resumed(sdk: Sdk) -> None:
     client, name = sdk.connect(), sdk.name("schedule")
     next_at = client.do("schedule.set", name=name, topic=name, data=1, cron="30 9 1 1 *",
                         timezone="Asia/Tokyo")["next_at_ms"] / 1000
     moment = datetime.datetime.fromtimestamp(next_at, datetime.timezone.utc)
-    assert next_at > time.time() and f"{moment:%m-%d %H:%M:%S}" == "01-01 00:30:00"
+    assert f"{moment:%m-%d %H:%M:%S}" == "01-01 00:30:00"
     client.do("schedule.run", name=name)
     assert client.take(name).data == 1
     for op, is_paused in (("schedule.pause", True), ("schedule.resume", False)):

@@ -192,8 +192,7 @@ class Node:
     def close(self, number=signal.SIGKILL, timeout=20.0):
         """Ends the process after a test. Unlike `end`, this is no fault."""
         if tour.FILE and self.is_running:
-            with contextlib.suppress(OSError, http.client.HTTPException):
-                tour.record_metrics(self.get("/metrics").body.decode())
+            self._record_operations()
         process, self.process = self.process, None
         if process is None:
             return None
@@ -206,6 +205,14 @@ class Node:
             raise
         finally:
             process.verify()
+
+    def _record_operations(self):
+        flags, headers = [*self.cluster.flags, *self.extra], {}
+        with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
+            if "--admin-token-file" in flags:
+                token = pathlib.Path(flags[flags.index("--admin-token-file") + 1]).read_text()
+                headers["Authorization"] = f"Bearer {token.strip()}"
+            tour.record_metrics(self.request("GET", "/metrics", headers=headers).body.decode())
 
     def wait_exit(self, *codes, timeout=30.0):
         """Waits until the node exits by itself with one of these statuses, and returns it."""
