@@ -8,11 +8,29 @@ add_library(rukun_archive STATIC
     $<TARGET_OBJECTS:rk_base>)
 if(LLHTTP_FOUND)
     list(JOIN LLHTTP_LDFLAGS " " pc_llhttp)
+    target_link_libraries(rukun_archive INTERFACE rk_llhttp)
 else()
     target_sources(rukun_archive PRIVATE $<TARGET_OBJECTS:rk_llhttp>)
 endif()
 set_target_properties(rukun_archive PROPERTIES OUTPUT_NAME rukun LINKER_LANGUAGE C)
+target_include_directories(rukun_archive INTERFACE include)
+target_link_libraries(rukun_archive INTERFACE
+    PkgConfig::LIBEVENT PkgConfig::JANSSON PkgConfig::OPENSSL rk_msgpack m Threads::Threads)
 rk_machine_code_only(rukun_archive)
+
+# A program's own llhttp, or any other equal name, would replace the library's. The archive therefore
+# becomes one object, in which only the rukun_ names are global. A section group must not stay one,
+# because the linker could discard it for the program's copy. Apple's linker lacks these options.
+if(NOT APPLE)
+    set(archive $<TARGET_FILE:rukun_archive>)
+    add_custom_command(TARGET rukun_archive POST_BUILD
+        COMMAND ${CMAKE_LINKER} -r --force-group-allocation --whole-archive ${archive} -o rukun.o
+        COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=rukun_* rukun.o
+        COMMAND ${CMAKE_COMMAND} -E rm ${archive}
+        COMMAND ${CMAKE_AR} rcsD ${archive} rukun.o
+        COMMAND ${CMAKE_COMMAND} -E rm rukun.o
+        VERBATIM)
+endif()
 
 target_include_directories(rukun_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 install(TARGETS rukun_shared EXPORT rukunTargets
@@ -24,6 +42,7 @@ install(DIRECTORY include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT Dev
 set(package_folder ${CMAKE_INSTALL_LIBDIR}/cmake/rukun)
 set_target_properties(rukun_shared PROPERTIES EXPORT_NAME rukun)
 install(EXPORT rukunTargets NAMESPACE rukun:: DESTINATION ${package_folder} COMPONENT Development)
+set(static_libraries ${MSGPACK_LIBRARIES} ${LLHTTP_LDFLAGS})
 configure_package_config_file(rukunConfig.cmake.in rukunConfig.cmake
     INSTALL_DESTINATION ${package_folder} PATH_VARS CMAKE_INSTALL_LIBDIR CMAKE_INSTALL_INCLUDEDIR)
 write_basic_package_version_file(rukunConfigVersion.cmake COMPATIBILITY SameMajorVersion)

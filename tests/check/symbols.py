@@ -32,7 +32,8 @@ def mutable_globals(archive: pathlib.Path) -> list[str]:
 
 
 def foreign_exports(library: pathlib.Path) -> list[str]:
-    names = [line.split()[-1] for line in _nm(library, "-D", "--defined-only")]
+    lines = _nm(library, "-g" if library.suffix == ".a" else "-D", "--defined-only", "-A")
+    names = [line.split()[-1] for line in lines]
     plain = [name.split("@")[0] for name in names]
     return [name for name in plain if not re.match(r"rukun_|RUKUN_\d|_init$|_fini$", name)]
 
@@ -48,12 +49,12 @@ def main() -> int:
         for name in mutable_globals(archive):
             failed = True
             print(f"{archive.name}: {name} is a mutable global")
-    libraries = sorted((build / "clients/c").glob("librukun.so"))
+    libraries = [build / "clients/c" / name for name in ("librukun.so", "librukun.a")]
     for library in libraries:
         for name in foreign_exports(library):
             failed = True
             print(f"{library.name}: exports {name}")
-    print(f"symbols: {len(archives)} archives of core, {len(libraries)} shared libraries: "
+    print(f"symbols: {len(archives)} archives of core, {len(libraries)} libraries: "
           f"{'FAILED' if failed else 'ok'}")
     if not archives:
         print("symbols: no archive found: wrong folder?")
