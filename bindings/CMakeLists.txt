@@ -48,8 +48,9 @@ function(rk_find_files out directory)
 endfunction()
 
 rk_find_files(interfaces ${CMAKE_CURRENT_SOURCE_DIR} *.i *.h)
-rk_find_files(public_headers ${PROJECT_SOURCE_DIR}/clients/c/include *.h)
-list(TRANSFORM public_headers PREPEND ${PROJECT_SOURCE_DIR}/clients/c/include/)
+set(client ${PROJECT_SOURCE_DIR}/clients/c)
+rk_find_files(headers ${client} include/*.h private/*.h)
+list(TRANSFORM headers PREPEND ${client}/)
 
 # rk_binding(TARGET LANGUAGE OUTPUT-FOLDER swig options ...): _rukun.so in the folder.
 function(rk_binding target language folder)
@@ -57,10 +58,10 @@ function(rk_binding target language folder)
     add_custom_command(
         OUTPUT ${generated}
         COMMAND ${SWIG_PROGRAM} -${language} ${ARGN} -Werror
-                -I${CMAKE_CURRENT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/clients/c/include
+                -I${CMAKE_CURRENT_SOURCE_DIR} -I${client}/include -I${client}/private
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
-        DEPENDS ${interfaces} ${public_headers}
+        DEPENDS ${interfaces} ${headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
     add_library(${target} MODULE ${generated})

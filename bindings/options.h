@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "hooks.h"
-#include "rukun.h"
+#include "rukun_private.h"
 
 enum option_kind {
     OPTION_TEXT,    /* const char *: borrowed from the dictionary for the call */
@@ -48,7 +48,7 @@ static const struct option client_options[] = {
     OPTION(rukun_options, cluster, TEXT),
     OPTION(rukun_options, name, TEXT),
     OPTION(rukun_options, token, TEXT),
-    OPTION(rukun_options, forward, BOOLEAN),
+    {.name = "forward", .kind = OPTION_BOOLEAN, .offset = RUKUN_PRIVATE_FORWARD_OFFSET},
     OPTION(rukun_options, session_ttl_ms, UINT64),
     OPTION(rukun_options, deadline_ms, UINT64),
     OPTION(rukun_options, ca, TEXT),

@@ -56,6 +56,7 @@
 %ignore rukun_header;
 %ignore rukun_follow_up;
 %ignore RUKUN_WAIT_FOREVER;
+%ignore RUKUN_PRIVATE_FORWARD_OFFSET;
 %ignore RUKUN_LEADER_UNKNOWN; /* SWIG would make it an int */
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_init$";
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_free$";
@@ -127,3 +128,4 @@ static uint64_t client_token_requests(rukun_client *client)
 %include "rukun/cache.h"
 %include "rukun/near.h"
 %include "rukun/async.h"
+%include "rukun_private.h"

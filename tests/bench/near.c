@@ -1,6 +1,6 @@
 /* What a hit of a near cache costs, and how long a change is on its way to the last of some
  * clients that have a copy: near ENDPOINTS CLIENTS CHANGES. One line of JSON. */
-#include <rukun.h>
+#include <rukun_private.h>
 
 #include <stdio.h>
 #include <stdlib.h>

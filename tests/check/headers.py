@@ -10,7 +10,8 @@ from tree import Finding, Tree
 
 PACKAGES = ("jansson", "msgpack", "libevent", "hiredis", "openssl")
 LLHTTP_INCLUDE = "/usr/share/include/llhttp"  # Debian 12; see cmake/llhttp.cmake
-INCLUDED = ("core", "server", "clients", "clients/c", "clients/c/include", "clients/c/src")
+INCLUDED = ("core", "server", "clients", "clients/c", "clients/c/include", "clients/c/private",
+            "clients/c/src")
 WARNINGS = ("-Wall", "-Wextra", "-Werror", "-Wundef")
 C = ("gcc", "-std=c11", "-xc", "-Wstrict-prototypes")
 CXX = ("g++", "-std=c++17", "-xc++")

@@ -109,7 +109,7 @@ LAYERS = {
     "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/net",
                      "core/api/api.h", "core/api/topic_settings.h", "core/diagnosis",
                      "clients/cli"}, None),
-    "bindings": ({"clients/c/include", "bindings"}, None),
+    "bindings": ({"clients/c/include", "clients/c/private", "bindings"}, None),
 }
 
 # storage may name raft's types, not call it.
@@ -118,7 +118,8 @@ RAFT_CALLS_OF_STORAGE = re.compile(
     r"persisted|applied)\s*\(")
 
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.MULTILINE)
-SEARCHED = ("core", "server", "clients/c/include", "clients", "clients/c", "clients/c/src")
+SEARCHED = ("core", "server", "clients/c/include", "clients/c/private", "clients", "clients/c",
+            "clients/c/src")
 
 
 def layer_of(path: str) -> str | None:

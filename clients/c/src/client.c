@@ -119,7 +119,7 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     client->values = (enum rk_encoding)opts->values;
     client->converts_cache_values = opts->unconverted_cache_values == 0;
     client->has_stale_reads = opts->stale_reads != 0;
-    client->is_forwarding = opts->forward != 0;
+    client->is_forwarding = opts->reserved != 0; /* see rukun_private.h */
     client->interrupted = opts->interrupted;
     client->must_connect = opts->must_connect != 0;
     client->on_state = opts->on_state;

@@ -271,7 +271,7 @@ struct rukun_client *rk_client_new(void)
     rk_list_init(&all->transport.found);
     all->discovery.on_switch = cluster_switched;
     rk_health_init(client);
-    rk_calls_init(&all->calls, &features);
+    rk_calls_init(&all->calls, &features, seeds[1]);
     rk_keepalives_init(&all->keepalives);
     rk_unreceived_init(&all->unreceived);
     rk_workers_init(&all->workers);

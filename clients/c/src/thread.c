@@ -3,6 +3,7 @@
 
 #include "call/drive.h"
 #include "exit.h"
+#include "lock/loss_waits.h"
 #include "session/session.h"
 #include "topology/discovery.h"
 #include "util/stretch.h"
@@ -32,6 +33,7 @@ static void shut_down(struct rukun_client *client)
     const struct rk_transport *transport = client->transport;
     const struct rk_calls *calls = client->calls;
     rk_io_end_callers(client);
+    rk_loss_waits_close(client);
     rk_session_close(client);
     uint64_t until = rk_now_ms() + rk_stretched_ms(CLOSE_MS);
     rk_io_turn(client, true);

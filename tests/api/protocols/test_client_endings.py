@@ -18,7 +18,7 @@ def run(*command, **options):
 
 
 @pytest.mark.sanitize
-@pytest.mark.parametrize("name", ["endings", "conveniences"])
+@pytest.mark.parametrize("name", ["endings", "conveniences", "starts"])
 def test_a_program(fresh, name):
     (node,) = fresh(size=1).wait_ready()
     pid = [str(node.process.pid)] if name == "conveniences" else []

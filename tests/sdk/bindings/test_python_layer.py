@@ -34,7 +34,7 @@ def test_every_status_has_a_class_and_every_class_a_status():
 def test_every_option_of_the_header_is_in_a_table():
     tables = (ROOT / "bindings/options.h").read_text()
     # Those that the bindings set themselves, or that have no meaning for them.
-    own = {"struct_size", "later", "interrupted", "context", "values", "mode",
+    own = {"struct_size", "reserved", "later", "interrupted", "context", "values", "mode",
            "unconverted_cache_values"}
     for owner in ("options", "lock_opts", "publish_opts", "consume_opts", "put_opts"):
         body = re.search(rf"typedef struct rukun_{owner} {{(.*?)\n}}", HEADER, re.DOTALL)

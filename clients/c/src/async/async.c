@@ -1,5 +1,6 @@
 /* async.c - the functions that start a call and return at once. */
 #include "async/completions.h"
+#include "lock/observe.h"
 #include "queue/acks.h"
 
 #include <stdio.h>
@@ -20,6 +21,33 @@ rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
     }
     pending->gives = gives;
     pending->call = begin->call;
+    if (begin->out != NULL) *begin->out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rk_pending_begin_steps(const struct rk_begin *begin, struct rk_steps *steps,
+                                    enum rk_gives gives, enum rk_status status,
+                                    rukun_error *err)
+{
+    if (begin->out != NULL) *begin->out = NULL;
+    struct rukun_pending *pending = NULL;
+    struct rk_steps *moved = status == RK_OK ? rk_malloc(sizeof(*moved)) : NULL;
+    if (status == RK_OK && moved == NULL) status = rk_steps_no_memory(steps);
+    if (status == RK_OK)
+        status =
+            rk_pending_new(&pending, steps->client, begin->to, begin->context, &steps->err);
+    if (status != RK_OK || moved == NULL) {
+        rk_error_copy(err, &steps->err);
+        rk_steps_fini(steps);
+        rk_free(moved);
+        return (rukun_status)status;
+    }
+    pending->gives = gives;
+    pending->call = steps->call;
+    steps->call = NULL;
+    *moved = *steps;
+    pending->steps = moved;
     if (begin->out != NULL) *begin->out = pending;
     rk_pending_start(pending);
     return RUKUN_OK;
@@ -156,6 +184,53 @@ rukun_status rukun_election_resign_start(rukun_pending **out, rukun_lock *leader
     return RUKUN_OK;
 }
 
+rukun_status rukun_lock_lost_start(rukun_pending **out, rukun_lock *lock,
+                                   rukun_completions *to, void *context, rukun_error *err)
+{
+    if (out != NULL) *out = NULL;
+    if (lock == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "lock is NULL");
+    struct rukun_pending *pending = NULL;
+    enum rk_status status = rk_pending_new(&pending, lock->client, to, context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    pending->loss.lock = lock;
+    if (out != NULL) *out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+static rukun_status observe(const struct rk_begin *begin, const char *election,
+                            const struct rk_observation *wanted, rukun_error *err)
+{
+    struct rk_steps steps;
+    rk_steps_init(&steps, begin->client, false);
+    return rk_pending_begin_steps(begin, &steps, RK_GIVES_NUMBER,
+                                  rk_observe_begin(&steps, election, wanted), err);
+}
+
+rukun_status rukun_election_leader_start(rukun_pending **out, rukun_client *client,
+                                         const char *election, rukun_completions *to,
+                                         void *context, rukun_error *err)
+{
+    return observe(&(struct rk_begin){out, client, to, context, NULL}, election, NULL, err);
+}
+
+rukun_status rukun_election_observe_start(rukun_pending **out, rukun_client *client,
+                                          const char *election, uint64_t after,
+                                          uint64_t wait_ms, rukun_completions *to,
+                                          void *context, rukun_error *err)
+{
+    return observe(&(struct rk_begin){out, client, to, context, NULL}, election,
+                   &(struct rk_observation){after, wait_ms, false}, err);
+}
+
+rukun_status rukun_election_observe_with_vacancies_start(
+    rukun_pending **out, rukun_client *client, const char *election, uint64_t after,
+    uint64_t wait_ms, rukun_completions *to, void *context, rukun_error *err)
+{
+    return observe(&(struct rk_begin){out, client, to, context, NULL}, election,
+                   &(struct rk_observation){after, wait_ms, true}, err);
+}
+
 /* --- queues */
 
 rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client,
@@ -265,6 +340,25 @@ rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
 {
     struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status = rk_fail_call(&begin.call, client, id, delay_ms, reason, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+}
+
+rukun_status rukun_queue_reject_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, const char *reason,
+                                      rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_reject_call(&begin.call, client, id, reason, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+}
+
+rukun_status rukun_queue_return_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_return_call(&begin.call, client, id, err);
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
@@ -417,6 +511,46 @@ rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
     enum rk_status status =
         rk_add_call(&begin.call, client, cache, key, delta, initial, ttl_ms, err);
     return rk_pending_begin(&begin, RK_GIVES_NUMBER, status, err);
+}
+
+rukun_status rukun_cache_put_many_start(rukun_pending **out, rukun_client *client,
+                                        const char *cache, const char *const *keys,
+                                        const rukun_message *values, size_t count,
+                                        const rukun_put_opts *opts, rukun_completions *to,
+                                        void *context, rukun_error *err)
+{
+    if (out != NULL) *out = NULL;
+    struct rukun_pending *pending = NULL;
+    enum rk_status status = rk_pending_new(&pending, client, to, context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    status = rk_puts_new(&pending->puts, client, cache, keys, values, count, opts, err);
+    if (status != RK_OK) {
+        rk_pending_destroy(pending);
+        return (rukun_status)status;
+    }
+    if (out != NULL) *out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rukun_cache_invalidate_start(rukun_pending **out, rukun_client *client,
+                                          const char *cache, const char *prefix,
+                                          rukun_completions *to, void *context,
+                                          rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_invalidate_call(&begin.call, client, cache, prefix, err);
+    return rk_pending_begin(&begin, RK_GIVES_COUNT, status, err);
+}
+
+rukun_status rukun_cache_invalidate_tags_start(rukun_pending **out, rukun_client *client,
+                                               const char *cache, const char *const *tags,
+                                               rukun_completions *to, void *context,
+                                               rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_invalidate_tags_call(&begin.call, client, cache, tags, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 /* --- all else */

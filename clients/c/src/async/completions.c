@@ -66,8 +66,8 @@ static void tell(struct rukun_pending *pending)
     queue->is_signalled = true;
 }
 
-static void fail(struct rukun_pending *pending, enum rk_status status,
-                 const rukun_error *err)
+void rk_pending_fail(struct rukun_pending *pending, enum rk_status status,
+                     const rukun_error *err)
 {
     pending->status = status;
     if (pending->err == NULL) pending->err = rk_malloc(sizeof(*err));
@@ -81,7 +81,7 @@ static void end_cancelled(struct rukun_pending *pending)
     enum rk_status status = rk_error_set(&err, RK_ECANCELLED, "cancelled by the caller");
     rk_error_set_unknown(
         &err); /* a release goes on; a grant or a delivery is being undone */
-    fail(pending, status, &err);
+    rk_pending_fail(pending, status, &err);
     pthread_mutex_lock(&pending->to->lock);
     bool is_forgotten = pending->is_forgotten;
     tell(pending);
@@ -138,7 +138,7 @@ static void end(struct rukun_pending *pending)
 /* Whether a wait needs another request. */
 static bool is_unfinished(const struct rukun_pending *pending, const struct rk_call *call)
 {
-    if (call->status != RK_OK || call->is_problem) return false;
+    if (call->status != RK_OK || call->is_problem || pending->steps != NULL) return false;
     if (call->op == RK_OP_QUEUE_CONSUME)
         return rk_call_has_wait_left(call) && rk_consume_count(call) == 0;
     return call->op == RK_OP_QUEUE_JOB && pending->gives == RK_GIVES_LIST &&
@@ -153,6 +153,21 @@ static void call_done(struct rk_call *call, void *context)
         end(context);
 }
 
+static void put_done(struct rk_call *call, void *context)
+{
+    struct rukun_pending *pending = context;
+    (void)call;
+    if (atomic_fetch_sub(&pending->puts_left, 1) == 1) end(pending);
+}
+
+static void loss_done(struct rk_loss_wait *wait, enum rk_status status,
+                      const rukun_error *err)
+{
+    struct rukun_pending *pending = RK_CONTAINER(wait, struct rukun_pending, loss);
+    if (status != RK_OK) rk_pending_fail(pending, status, err);
+    end(pending);
+}
+
 void rk_pending_acquired(void *context, enum rk_status status, const rukun_error *err)
 {
     struct rukun_pending *pending = context;
@@ -160,7 +175,7 @@ void rk_pending_acquired(void *context, enum rk_status status, const rukun_error
     pending->acquire = NULL; /* it goes now */
     pthread_mutex_unlock(&pending->client->lock);
     if (status != RK_OK) {
-        fail(pending, status, err);
+        rk_pending_fail(pending, status, err);
         rk_lock_destroy(pending->lock);
         pending->lock = NULL;
     }
@@ -191,28 +206,48 @@ enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *c
     return RK_OK;
 }
 
+static void submit(struct rukun_pending *pending, struct rk_call *call, rk_call_done done)
+{
+    call->done = done;
+    call->done_context = pending;
+    call->has_caller = call->op != RK_OP_LOCK_RELEASE; /* closing waits for these */
+    rk_call_submit(call);
+}
+
+/* The operation can end, and be freed, as soon as its last call is submitted. */
+static void submit_puts(struct rukun_pending *pending, size_t count)
+{
+    atomic_init(&pending->puts_left, count);
+    for (size_t i = 0; i < count; i++)
+        submit(pending, pending->puts->calls[i], put_done);
+}
+
 void rk_pending_start(struct rukun_pending *pending)
 {
     struct rukun_completions *queue = pending->to;
     struct rk_call *call = pending->call;
-    bool is_under_way = call != NULL || pending->acquire != NULL;
-    pending->op = call != NULL ? call->op : RK_OP_LOCK_ACQUIRE;
-    if (is_under_way) pending->began_us = rk_hook_begin(pending->client);
+    size_t put_count = pending->puts != NULL ? pending->puts->call_count : 0;
+    bool has_request = call != NULL || pending->acquire != NULL || put_count != 0;
+    bool is_under_way = has_request || pending->loss.lock != NULL;
+    pending->op = put_count != 0 ? RK_OP_CACHE_PUT : RK_OP_LOCK_ACQUIRE;
+    if (call != NULL) pending->op = call->op;
+    if (has_request) pending->began_us = rk_hook_begin(pending->client);
     pthread_mutex_lock(&queue->lock);
     if (is_under_way)
         rk_list_push_back(&queue->under_way, &pending->link);
     else
         tell(pending);
     pthread_mutex_unlock(&queue->lock);
-    if (!is_under_way) return;
-    if (call == NULL) {
+    if (call != NULL) {
+        submit(pending, call, call_done);
+    } else if (put_count != 0) {
+        submit_puts(pending, put_count);
+    } else if (has_request) {
         rk_acquire_start(pending->acquire);
-        return;
+    } else if (is_under_way) {
+        pending->loss.done = loss_done;
+        rk_loss_wait_start(&pending->loss);
     }
-    call->done = call_done;
-    call->done_context = pending;
-    call->has_caller = call->op != RK_OP_LOCK_RELEASE; /* closing waits for these */
-    rk_call_submit(call);
 }
 
 /* (to) True: nothing is under way any more, and its end is to be told. So it is with a
@@ -232,7 +267,11 @@ static bool cancel(struct rukun_pending *pending)
         rk_call_abandon(call);
     } else if (pending->acquire != NULL) {
         rk_acquire_cancel(pending->acquire);
+    } else if (pending->loss.lock != NULL) {
+        is_left = rk_loss_wait_cancel(&pending->loss);
     }
+    for (size_t i = 0; pending->puts != NULL && i < pending->puts->call_count; i++)
+        rk_call_abandon(pending->puts->calls[i]);
     pthread_mutex_unlock(&client->lock);
     if (!is_left) rk_client_wake(client);
     return is_left;
@@ -253,7 +292,7 @@ void rukun_pending_cancel(rukun_pending *pending)
         rk_list_push_back(&queue->under_way, &pending->link);
     } else if (!pending->has_ended) {
         is_left = cancel(pending);
-    } else if (pending->extend.lock != NULL || pending->resign != NULL) {
+    } else {
         pending->is_cancelled = true; /* no further request may follow */
     }
     pthread_mutex_unlock(&queue->lock);
@@ -279,6 +318,9 @@ void rk_pending_destroy(struct rukun_pending *pending)
     if (pending->read != NULL) rk_near_release(pending->read->near);
     rk_free(pending->read);
     rk_resign_free(pending->resign);
+    rk_puts_free(pending->puts);
+    if (pending->steps != NULL) rk_steps_fini(pending->steps);
+    rk_free(pending->steps);
     rk_free(pending->ids);
     rk_free(pending->err);
     queue_release(pending->to);
@@ -320,89 +362,7 @@ void rukun_completions_free(rukun_completions *queue)
     queue_release(queue);
 }
 
-/* --- what came of it. The answer is read here, so that the I/O thread need not. */
-
-static enum rk_status ids_take(struct rukun_pending *pending, struct rk_reply *reply,
-                               rukun_error *err)
-{
-    struct rk_strings ids = reply->ids;
-    if (ids.count == 0) ids = (struct rk_strings){&reply->id, 1};
-    pending->ids = rk_calloc(ids.count, RUKUN_ID_SIZE);
-    if (pending->ids == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
-    pending->id_count = ids.count;
-    pending->number = pending->op == RK_OP_QUEUE_PUBLISH ? rk_publish_outcome(reply) : 0;
-    enum rk_status status = RK_OK;
-    for (uint32_t i = 0; status == RK_OK && i < ids.count; i++)
-        status = rk_id_take(pending->ids + (size_t)i * RUKUN_ID_SIZE, ids.items[i], err);
-    return status;
-}
-
-static enum rk_status take(struct rukun_pending *pending, struct rk_arena *arena,
-                           struct rk_reply *reply, rukun_error *err)
-{
-    enum rk_status status = RK_OK;
-    struct rk_call *call = pending->call;
-    switch (pending->gives) {
-    case RK_GIVES_NOTHING:
-    case RK_GIVES_LOCK: break;
-    case RK_GIVES_DELIVERIES:
-        status = rk_deliveries_take(&pending->deliveries, call, arena, reply, err);
-        if (status == RK_OK) pending->call = NULL;
-        break;
-    case RK_GIVES_VALUE:
-        if (pending->read != NULL)
-            status = rk_near_take(&pending->value, pending->read, call, arena, reply, err);
-        else if (reply->found)
-            status = rk_value_take(&pending->value, call, arena, reply, err);
-        if (pending->value != NULL) pending->call = NULL;
-        break;
-    case RK_GIVES_VALUES:
-        status = rk_values_take(&pending->values, call, arena, reply, err);
-        if (status == RK_OK) pending->call = NULL;
-        break;
-    case RK_GIVES_TEXT:
-        status = rk_text_take(&pending->text, call, arena, reply, err);
-        break;
-    case RK_GIVES_IDS: status = ids_take(pending, reply, err); break;
-    case RK_GIVES_VERSION: pending->number = (int64_t)reply->version; break;
-    case RK_GIVES_NUMBER: pending->number = reply->number_value; break;
-    case RK_GIVES_DELETED: pending->number = reply->deleted; break;
-    case RK_GIVES_COUNT: pending->number = (int64_t)reply->count; break;
-    case RK_GIVES_LIST: status = rk_listing_take(&pending->list, call, reply, err); break;
-    case RK_GIVES_LIMIT: pending->limit = rk_limit_result(reply); break;
-    }
-    return status;
-}
-
-static void read_answer(struct rukun_pending *pending)
-{
-    struct rk_arena arena;
-    struct rk_reply reply;
-    rukun_error err;
-    rukun_error_init(&err);
-    rk_arena_init(&arena);
-    enum rk_status status = rk_call_result(pending->call, &arena, &reply, &err);
-    if (status == RK_OK) {
-        status = take(pending, &arena, &reply, &err);
-        if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
-    }
-    bool is_cancel =
-        pending->gives == RK_GIVES_DELETED && pending->op == RK_OP_QUEUE_DELETE;
-    if (is_cancel && status == RK_EGONE) status = RK_OK; /* as in rukun_queue_cancel */
-    if (pending->extend.lock != NULL)
-        status = rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
-    if (pending->resign != NULL)
-        status = rk_resign_finish(pending->resign, status, &reply, &err);
-    if (rk_call_resume(pending->call)) {
-        pending->call = NULL;
-        rk_error_set_unknown(&err);
-    }
-    if (status != RK_OK) fail(pending, status, &err);
-    rk_arena_fini(&arena);
-    if (pending->gives == RK_GIVES_DELIVERIES) return; /* they may yet be given back */
-    rk_call_free(pending->call);
-    pending->call = NULL;
-}
+/* --- taking what has ended */
 
 /* Submits another call for an operation that has ended. The queue stays locked, so that a
  * concurrent cancellation finds either the ended operation or the submitted call. Takes the
@@ -446,7 +406,7 @@ static bool continue_upgrade(struct rukun_pending *pending)
         if (status == RK_OK) return true;
         if (pending->extend.is_upgraded) rk_error_set_unknown(&err);
     }
-    fail(pending, status, &err);
+    rk_pending_fail(pending, status, &err);
     return false;
 }
 
@@ -468,7 +428,23 @@ static bool continue_resign(struct rukun_pending *pending)
         if (status == RK_OK) return true;
         (void)rk_resign_finish(resign, status, NULL, &err);
     }
-    fail(pending, status, &err);
+    rk_pending_fail(pending, status, &err);
+    return false;
+}
+
+/* Starts the request that a step has built. Returns false if the operation has ended. */
+static bool continue_steps(struct rukun_pending *pending)
+{
+    struct rk_steps *steps = pending->steps;
+    if (steps == NULL || steps->call == NULL || pending->status != RK_OK) return false;
+    struct rk_call *call = steps->call;
+    steps->call = NULL;
+    pending->began_us = rk_hook_begin_call(call);
+    enum rk_status status = resubmit(pending, call, &steps->err);
+    if (status == RK_OK) return true;
+    rukun_error err;
+    pending->began_us = 0;
+    rk_pending_fail(pending, rk_steps_end(steps, status, &err), &err);
     return false;
 }
 
@@ -479,7 +455,7 @@ static void check_lock(struct rukun_pending *pending)
     rukun_error_init(&err);
     enum rk_status status = rk_acquire_check(pending->lock, &err);
     if (status == RK_OK) return;
-    fail(pending, status, &err);
+    rk_pending_fail(pending, status, &err);
     rk_lock_destroy(pending->lock);
     pending->lock = NULL;
 }
@@ -496,7 +472,7 @@ static struct rukun_pending *take_ended(struct rukun_completions *queue)
     pthread_mutex_unlock(&queue->lock);
     if (first == NULL) return NULL;
     struct rukun_pending *pending = RK_CONTAINER(first, struct rukun_pending, link);
-    if (pending->call != NULL) read_answer(pending);
+    rk_pending_read(pending);
     if (pending->lock != NULL) check_lock(pending);
     return pending;
 }
@@ -505,7 +481,8 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
 {
     if (queue == NULL || queue->process != rukun_process_id()) return NULL;
     struct rukun_pending *pending = take_ended(queue);
-    while (pending != NULL && (continue_upgrade(pending) || continue_resign(pending)))
+    while (pending != NULL && (continue_upgrade(pending) || continue_resign(pending) ||
+                               continue_steps(pending)))
         pending = take_ended(queue);
     if (pending != NULL && pending->began_us != 0) {
         rukun_error err;
@@ -514,81 +491,4 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
         rk_hook_report(pending->client, pending->op, pending->began_us, status, &err);
     }
     return pending;
-}
-
-void *rukun_pending_context(const rukun_pending *pending)
-{
-    return pending != NULL ? pending->context : NULL;
-}
-
-rukun_status rukun_pending_result(const rukun_pending *pending, rukun_error *err)
-{
-    if (pending == NULL)
-        return (rukun_status)rk_error_set(err, RK_EINVAL, "pending is NULL");
-    if (pending->err != NULL) {
-        rk_error_copy(err, pending->err);
-    } else if (pending->status != RK_OK) {
-        (void)rk_error_set(err, pending->status, "%s", rk_status_text(pending->status));
-        rk_error_set_unknown(err); /* there was no memory to keep the details */
-    }
-    return (rukun_status)pending->status;
-}
-
-rukun_lock *rukun_pending_lock(rukun_pending *pending)
-{
-    rukun_lock *lock = pending != NULL ? pending->lock : NULL;
-    if (pending != NULL) pending->lock = NULL;
-    return lock;
-}
-
-rukun_deliveries *rukun_pending_deliveries(rukun_pending *pending)
-{
-    rukun_deliveries *deliveries = pending != NULL ? pending->deliveries : NULL;
-    if (pending != NULL) pending->deliveries = NULL;
-    return deliveries;
-}
-
-rukun_value *rukun_pending_value(rukun_pending *pending)
-{
-    rukun_value *value = pending != NULL ? pending->value : NULL;
-    if (pending != NULL) pending->value = NULL;
-    return value;
-}
-
-rukun_values *rukun_pending_values(rukun_pending *pending)
-{
-    rukun_values *values = pending != NULL ? pending->values : NULL;
-    if (pending != NULL) pending->values = NULL;
-    return values;
-}
-
-rukun_text *rukun_pending_text(rukun_pending *pending)
-{
-    rukun_text *text = pending != NULL ? pending->text : NULL;
-    if (pending != NULL) pending->text = NULL;
-    return text;
-}
-
-rukun_list *rukun_pending_list(rukun_pending *pending)
-{
-    rukun_list *list = pending != NULL ? pending->list : NULL;
-    if (pending != NULL) pending->list = NULL;
-    return list;
-}
-
-const rukun_limit_result *rukun_pending_limit(const rukun_pending *pending)
-{
-    if (pending == NULL || pending->gives != RK_GIVES_LIMIT) return NULL;
-    return pending->status == RK_OK ? &pending->limit : NULL;
-}
-
-const char *rukun_pending_id(const rukun_pending *pending, size_t index)
-{
-    if (pending == NULL || index >= pending->id_count) return "";
-    return pending->ids + index * RUKUN_ID_SIZE;
-}
-
-int64_t rukun_pending_number(const rukun_pending *pending)
-{
-    return pending != NULL ? pending->number : 0;
 }

@@ -5,8 +5,10 @@
 
 #include "cache/cache.h"
 #include "cache/near.h"
+#include "call/steps.h"
 #include "jobs/jobs.h"
 #include "lock/extend.h"
+#include "lock/loss_waits.h"
 #include "lock/resign.h"
 #include "operation/named.h"
 #include "rukun/async.h"
@@ -39,9 +41,13 @@ struct rukun_pending {
     bool is_forgotten; /* (to) nobody will ask for it */
     enum rk_op op;     /* for on_call */
     uint64_t began_us; /* likewise; 0: there is nothing to report */
-    /* One of both; after the end the call holds the answer. */
+    /* One of these four is under way. After the end, the calls hold the response. */
     struct rk_call *call;
     struct rk_acquire *acquire;
+    struct rk_puts *puts;      /* owned */
+    struct rk_loss_wait loss;  /* unused if its lock is NULL */
+    atomic_size_t puts_left;   /* the calls of `puts` that have not ended */
+    struct rk_steps *steps;    /* owned; NULL unless the call is one of its requests */
     struct rk_near_read *read; /* of a near cache; its key is behind it */
     struct rk_extend extend;   /* of an extension or upgrade; otherwise its lock is NULL */
     struct rk_resign *resign;  /* owned; NULL except for a resignation with a successor */
@@ -73,13 +79,23 @@ struct rk_begin {
 rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
                               enum rk_status status, rukun_error *err);
 
+/* The same for steps, with the status of their _begin function. It takes the steps. */
+rukun_status rk_pending_begin_steps(const struct rk_begin *begin, struct rk_steps *steps,
+                                    enum rk_gives gives, enum rk_status status,
+                                    rukun_error *err);
+
 /* Something that is not started yet. */
 enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *client,
                               struct rukun_completions *to, void *context,
                               rukun_error *err);
-/* With a call or with an acquire, which end there from now on; without any it has ended. */
+/* Starts what it has of the four. Without any, it has ended. */
 void rk_pending_start(struct rukun_pending *pending);
 void rk_pending_destroy(struct rukun_pending *pending);
+/* Sets the result to an error. */
+void rk_pending_fail(struct rukun_pending *pending, enum rk_status status,
+                     const rukun_error *err);
+/* results.c: turns the responses of an operation that has ended into its result. */
+void rk_pending_read(struct rukun_pending *pending);
 /* For rk_acquire_new. */
 void rk_pending_acquired(void *context, enum rk_status status, const rukun_error *err);
 #endif

@@ -44,11 +44,33 @@ enum rk_status rk_values_take(rukun_values **out, struct rk_call *call,
                               struct rk_arena *arena, struct rk_reply *reply,
                               rukun_error *err);
 
+/* put_many.c */
+/* The requests of rukun_cache_put_many_start. All are submitted at once, so that later
+ * writes to the same keys wait for them. */
+struct rk_puts {
+    size_t count;
+    uint64_t *versions; /* of each entry */
+    size_t call_count;
+    struct rk_call **calls; /* each for the entries that follow those of the one before */
+    uint32_t *sizes;        /* the number of entries in each call */
+};
+
+/* Free *out with rk_puts_free, also after an error. */
+enum rk_status rk_puts_new(struct rk_puts **out, rukun_client *client, const char *cache,
+                           const char *const *keys, const rukun_message *values,
+                           size_t count, const rukun_put_opts *opts, rukun_error *err);
+/* Reads the versions from the calls, which have ended. Returns the first error. */
+enum rk_status rk_puts_finish(struct rk_puts *puts, rukun_error *err);
+void rk_puts_free(struct rk_puts *puts);
+
 /* tags.c */
 /* Sets the request's tags to a list that ends with NULL. `names` has space for RK_TAGS_MAX,
  * and must outlive the request. RK_ERANGE. */
 enum rk_status rk_tags_take(struct rk_request *request, struct rk_slice *names,
                             const char *const *tags, rukun_error *err);
+enum rk_status rk_invalidate_tags_call(struct rk_call **out, rukun_client *client,
+                                       const char *cache, const char *const *tags,
+                                       rukun_error *err);
 /* Copies the tags of a response into the arena. RK_ENOMEM. */
 enum rk_status rk_tags_join(struct rk_slice *out, struct rk_strings tags,
                             struct rk_arena *arena);

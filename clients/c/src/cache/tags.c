@@ -43,19 +43,26 @@ const char *rukun_value_tag(const rukun_value *value, size_t index)
     return NULL;
 }
 
-rukun_status rukun_cache_invalidate_tags(rukun_client *client, const char *cache,
-                                         const char *const *tags, rukun_error *err)
+enum rk_status rk_invalidate_tags_call(struct rk_call **out, rukun_client *client,
+                                       const char *cache, const char *const *tags,
+                                       rukun_error *err)
 {
     struct rk_request request = {.op = RK_OP_CACHE_INVALIDATE, .forward = true};
-    struct rk_call *call = NULL;
     struct rk_slice names[RK_TAGS_MAX];
-    if (tags == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "tags is NULL");
+    if (tags == NULL) return rk_error_set(err, RK_EINVAL, "tags is NULL");
     if (cache != NULL && cache[0] != '\0') {
         request.cache = rk_slice_of_string(cache);
         RK_SET(&request, CACHE);
     }
     enum rk_status status = rk_client_check(client, err);
     if (status == RK_OK) status = rk_tags_take(&request, names, tags, err);
-    if (status == RK_OK) status = rk_call_new(&call, client, &request, 0, err);
+    return status == RK_OK ? rk_call_new(out, client, &request, 0, err) : status;
+}
+
+rukun_status rukun_cache_invalidate_tags(rukun_client *client, const char *cache,
+                                         const char *const *tags, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_invalidate_tags_call(&call, client, cache, tags, err);
     return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }

@@ -158,10 +158,13 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     times_set(call, wait_ms);
     status = call->wait_ms > 0 ? fields_fill_without_wait(call, request, err)
                                : fields_fill(call, request, err);
+    if (status == RK_OK && call->is_write && rk_turns_init(call, request) != RK_OK)
+        status = rk_error_set(err, RK_ENOMEM, "out of memory");
     if (status != RK_OK) {
         rk_call_free(call);
         return status;
     }
+    rk_merging_init(call, request);
     pthread_mutex_lock(&client->lock);
     call->group = rk_topology_group(client, request, info);
     if (request->topics.count > 0)
@@ -173,6 +176,21 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     pthread_mutex_unlock(&client->lock);
     *out = call;
     return RK_OK;
+}
+
+bool rk_call_request(struct rk_request *out, const struct rk_call *call,
+                     struct rk_arena *arena)
+{
+    uint32_t count = call->field_count;
+    const uint8_t map16[] = {0xde, (uint8_t)(count >> 8), (uint8_t)count};
+    size_t size = sizeof(map16) + call->fields.size;
+    uint8_t *body = rk_arena_alloc(arena, size);
+    if (body == NULL) return false;
+    memcpy(body, map16, sizeof(map16));
+    memcpy(body + sizeof(map16), call->fields.data, call->fields.size);
+    struct rk_api_error problem;
+    return rk_request_from_msgpack(out, call->op, rk_slice_of(body, size), arena,
+                                   &problem) == RK_OK;
 }
 
 /* (lock) */
@@ -196,6 +214,7 @@ void rk_call_free(struct rk_call *call)
     rk_list_remove(&call->open.link);
     if (call->body.capacity >= RK_CALL_LARGE && !client->is_closed) keep_body(call);
     pthread_mutex_unlock(&client->lock);
+    rk_turns_fini(&call->turns);
     rk_buf_fini(&call->fields);
     rk_buf_fini(&call->body);
     rk_free(call);
@@ -472,7 +491,7 @@ enum rk_status rk_error_of_reply(rukun_error *err, const struct rk_call *call,
     (void)rk_error_set(err, status, "%s",
                        reply->text[0] != '\0' ? reply->text
                                               : rk_status_info(status)->title);
-    if (err == NULL || err->struct_size < sizeof(*err)) return status;
+    if (err == NULL) return status;
     err->request_id = call->open.seq;
     err->outcome =
         reply->outcome == RK_OUTCOME_UNKNOWN ? RUKUN_OUTCOME_UNKNOWN : RUKUN_NOT_DONE;
@@ -490,7 +509,7 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
     if (status == RK_OK && reply->status == RK_OK) return RK_OK;
     if (status == RK_OK) {
         status = rk_error_of_reply(err, call, reply);
-        if (status == RK_EAUTH && err != NULL && err->struct_size >= sizeof(*err))
+        if (status == RK_EAUTH && err != NULL)
             err->retryable = rk_token_may_be_late(call->client);
         return status;
     }
@@ -519,9 +538,8 @@ enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
     struct rukun_client *client = call->client;
     if (client->on_call == NULL) return finish(call, arena, reply, err);
     enum rk_op op = call->op;
-    uint64_t began_us = rk_hook_begin(client);
+    uint64_t began_us = rk_hook_begin_call(call);
     rukun_error own;
-    rukun_error_init(&own);
     enum rk_status status = finish(call, arena, reply, &own);
     if (status != RK_OK) rk_error_copy(err, &own);
     int state = rk_cancel_disable(); /* the result may hold jobs or a fill token */

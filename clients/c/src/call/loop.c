@@ -17,8 +17,10 @@ static bool deadline_before(const struct rk_heap_node *a, const struct rk_heap_n
     return left->deadline_ms < right->deadline_ms;
 }
 
-void rk_calls_init(struct rk_calls *calls, const struct rk_features *features)
+void rk_calls_init(struct rk_calls *calls, const struct rk_features *features,
+                   uint64_t seed)
 {
+    rk_order_init(&calls->order, seed);
     calls->features = features;
     calls->next_seq = 1;
     rk_list_init(&calls->submitted);
@@ -31,6 +33,7 @@ void rk_calls_init(struct rk_calls *calls, const struct rk_features *features)
 
 void rk_calls_fini(struct rk_calls *calls)
 {
+    rk_order_fini(&calls->order);
     rk_heap_fini(&calls->deadlines);
     rk_buf_fini(&calls->spare_body);
     rk_free(calls->by_id);
@@ -45,6 +48,8 @@ static void call_end(struct rk_call *call)
     rk_list_remove(&call->link);
     if (rk_heap_has(&call->timer)) rk_heap_remove(&client->calls->deadlines, &call->timer);
     call->state = RK_CALL_DONE;
+    if (call->merging.carrier != NULL) rk_merge_leave(call);
+    if (call->turns.count != 0) rk_order_leave(call);
     pthread_mutex_lock(&client->lock);
     call->is_done = true;
     rk_list_remove(&call->abandon);
@@ -93,20 +98,24 @@ void rk_io_answer(struct rk_call *call, bool is_problem, struct rk_slice body)
     call_end(call);
 }
 
+/* Starts the timer of its deadline. False: the call has ended. */
+static bool admit(struct rk_call *call)
+{
+    struct rk_heap *deadlines = &call->client->calls->deadlines;
+    if (deadlines->count >= RK_CALLS_MAX)
+        rk_io_finish(call, RK_EBUSY,
+                     "too many requests in flight on this client; retry later");
+    else if (rk_heap_push(deadlines, &call->timer) != RK_OK)
+        rk_io_finish(call, RK_ENOMEM, "out of memory");
+    else
+        return true;
+    return false;
+}
+
 void rk_io_queue(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
-    if (!rk_heap_has(&call->timer)) {
-        if (client->calls->deadlines.count >= RK_CALLS_MAX) {
-            rk_io_finish(call, RK_EBUSY,
-                         "too many requests in flight on this client; retry later");
-            return;
-        }
-        if (rk_heap_push(&client->calls->deadlines, &call->timer) != RK_OK) {
-            rk_io_finish(call, RK_ENOMEM, "out of memory");
-            return;
-        }
-    }
+    if (!rk_heap_has(&call->timer) && !admit(call)) return;
     call->state = RK_CALL_QUEUED;
     rk_list_remove(&call->link);
     rk_list_push_back(&client->calls->queued, &call->link);
@@ -123,6 +132,22 @@ void rk_io_visit(struct rk_list *calls, void (*visit)(struct rk_call *call, void
         rk_list_push_back(calls, link);
         visit(RK_CONTAINER(link, struct rk_call, link), context);
     }
+}
+
+void rk_io_visit_unsent(struct rk_calls *calls,
+                        void (*visit)(struct rk_call *call, void *context), void *context)
+{
+    rk_io_visit(&calls->order.held, visit, context);
+    rk_io_visit(&calls->queued, visit, context);
+}
+
+static void take_call(struct rk_call *call)
+{
+    if (!admit(call)) return;
+    if (call->turns.count == 0 || rk_order_enter(call) == RK_OK)
+        rk_order_continue(call);
+    else
+        rk_io_finish(call, RK_ENOMEM, "out of memory");
 }
 
 static void take_submitted(struct rukun_client *client)
@@ -144,7 +169,7 @@ static void take_submitted(struct rukun_client *client)
     rk_list_each_safe (link, &taken) {
         struct rk_call *call = RK_CONTAINER(link, struct rk_call, submit);
         rk_list_remove(link);
-        rk_io_queue(call);
+        take_call(call);
     }
 }
 
@@ -165,6 +190,7 @@ static void take_abandoned(struct rukun_client *client)
 /* Ends a call that has not been served. `event` starts its error message. */
 static void give_up(struct rk_call *call, const char *event)
 {
+    if (call->state == RK_CALL_HELD) rk_order_explain(call);
     const char *connect_text = call->client->transport->failure.text;
     bool is_unknown = call->was_sent && call->is_write && !rk_route_is_held_back(call);
     bool is_in_flight = call->state == RK_CALL_SENT;
@@ -249,9 +275,9 @@ static void give_up_early(struct rukun_client *client, uint64_t now)
 {
     const struct rk_transport *transport = client->transport;
     if (!transport->failure.has_cluster)
-        rk_io_visit(&client->calls->queued, give_up_before_contact, &now);
+        rk_io_visit_unsent(client->calls, give_up_before_contact, &now);
     if (client->health->connection.state != RUKUN_STATE_UNAVAILABLE) return;
-    rk_io_visit(&client->calls->queued, give_up_with_fallback, NULL);
+    rk_io_visit_unsent(client->calls, give_up_with_fallback, NULL);
     for (uint32_t i = 0; i < transport->link_count; i++)
         rk_io_visit(&transport->links[i]->sent, give_up_with_fallback, NULL);
 }
@@ -274,12 +300,11 @@ uint64_t rk_io_next(struct rukun_client *client, uint64_t now)
     next = rk_sooner(next, rk_io_next_callback(client));
     next = rk_sooner(next, rk_nodes_next(client, now));
     next = rk_sooner(next, rk_watch_next(client));
-    /* Queued calls are polled, except those that wait for a rate limiter. */
+    /* Queued calls are polled, except those that pause on purpose. */
     rk_list_each_safe (at, &client->calls->queued) {
         const struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
         uint64_t soon = now + RK_RETRY_FIRST_MS;
-        if (call->denied_until_ms == 0 || call->retry_ms <= soon)
-            return soon < next ? soon : next;
+        if (!call->is_delayed || call->retry_ms <= soon) return soon < next ? soon : next;
         if (call->retry_ms < next) next = call->retry_ms;
     }
     return next;

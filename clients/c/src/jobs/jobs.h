@@ -114,6 +114,10 @@ enum rk_status rk_schedule_set_call(struct rk_call **out, rukun_client *client,
                                     const rukun_message *message,
                                     const rukun_schedule_opts *opts, rukun_error *err);
 
+/* stats.c */
+enum rk_status rk_invalidate_call(struct rk_call **out, rukun_client *client,
+                                  const char *cache, const char *prefix, rukun_error *err);
+
 /* limit.c */
 enum rk_status rk_limit_take_call(struct rk_call **out, rukun_client *client,
                                   const char *name, const rukun_limit_opts *opts,

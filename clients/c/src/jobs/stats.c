@@ -92,15 +92,21 @@ rukun_status rukun_cache_stats(rukun_client *client, const char *cache,
     return read_stats(stats != NULL ? &stats->struct_size : NULL, client, &request, err);
 }
 
+enum rk_status rk_invalidate_call(struct rk_call **out, rukun_client *client,
+                                  const char *cache, const char *prefix, rukun_error *err)
+{
+    struct rk_request request;
+    cache_request(&request, RK_OP_CACHE_INVALIDATE, cache);
+    RK_SET_TEXT(&request, PREFIX, prefix, prefix);
+    return rk_request_call(out, client, &request, err);
+}
+
 rukun_status rukun_cache_invalidate(rukun_client *client, const char *cache,
                                     const char *prefix, uint64_t *count, rukun_error *err)
 {
-    struct rk_request request;
     struct rk_call *call = NULL;
     struct rk_scalars response;
-    cache_request(&request, RK_OP_CACHE_INVALIDATE, cache);
-    RK_SET_TEXT(&request, PREFIX, prefix, prefix);
-    enum rk_status built = rk_request_call(&call, client, &request, err);
+    enum rk_status built = rk_invalidate_call(&call, client, cache, prefix, err);
     rukun_status status = rk_wait_scalars(&response, built, call, err);
     if (count != NULL) *count = response.count;
     return status;

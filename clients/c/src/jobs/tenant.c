@@ -2,8 +2,9 @@
  *
  * A request for a selection examines a bounded part of the topic, and returns a cursor
  * until it has passed the messages that existed at the first request. */
-#include "jobs/jobs.h"
+#include "jobs/tenant.h"
 
+#include "jobs/jobs.h"
 #include "shared/options.h"
 
 static enum rk_status select_in(struct rk_request *request, enum rk_op op,
@@ -32,158 +33,154 @@ static enum rk_status select_tenant(struct rk_request *request, enum rk_op op,
     return select_in(request, op, &(rukun_selection){topic, RUKUN_BY_TENANT, tenant}, err);
 }
 
+static enum rk_status on_only(struct rk_steps *steps, enum rk_status status,
+                              const struct rk_reply *reply)
+{
+    (void)steps;
+    (void)reply;
+    return status;
+}
+
 /* `status` is that of building the request, here and below. */
-static rukun_status send_once(rukun_client *client, struct rk_request *request,
-                              enum rk_status status, rukun_error *err)
+static enum rk_status send_once(struct rk_steps *steps, const struct rk_request *request,
+                                enum rk_status status)
 {
-    struct rk_call *call = NULL;
-    if (status == RK_OK) status = rk_request_call(&call, client, request, err);
-    return rk_wait_scalars(NULL, status, call, err);
+    return status == RK_OK ? rk_steps_send(steps, request, on_only) : status;
 }
 
-/* Copies a cursor out of its response. */
-static enum rk_status continue_after(struct rk_request *request, char cursor[RK_NAME_MAX],
-                                     struct rk_slice after, rukun_error *err)
+/* Sends a request that is repeated with cursors, and keeps it as the state. */
+static enum rk_status send_first(struct rk_steps *steps, const struct rk_request *request,
+                                 enum rk_status status, rk_step then)
 {
-    if (after.size > RK_NAME_MAX)
-        return rk_error_set(err, RK_EPROTO, "the node's response has an invalid cursor");
-    if (after.size > 0) memcpy(cursor, after.data, after.size);
-    request->after = rk_slice_of(cursor, after.size);
-    RK_SET(request, AFTER);
-    return RK_OK;
+    if (status != RK_OK) return status;
+    struct rk_request *kept = rk_steps_state(steps, sizeof(*kept));
+    if (kept == NULL) return rk_steps_no_memory(steps);
+    *kept = *request;
+    status = rk_steps_keep_request(steps, kept);
+    return status == RK_OK ? rk_steps_send(steps, kept, then) : status;
 }
 
-/* Returns the first page that has items, or else the last one. */
-static rukun_status find_page(rukun_list **out, rukun_client *client,
-                              struct rk_request request, enum rk_status status,
-                              rukun_error *err)
+static enum rk_status send_next(struct rk_steps *steps, struct rk_slice after)
 {
-    char cursor[RK_NAME_MAX];
-    for (;;) {
-        struct rk_call *call = NULL;
-        struct rk_request page = request;
-        if (status == RK_OK) status = rk_request_call(&call, client, &page, err);
-        rukun_status result = rk_wait_list(out, status, call, err);
-        if (result != RUKUN_OK || rukun_list_count(*out) > 0 ||
-            rukun_list_after(*out) == NULL)
-            return result;
-        status = continue_after(&request, cursor,
-                                rk_slice_of_string(rukun_list_after(*out)), err);
-        rukun_list_free(*out);
-    }
+    struct rk_request request = *(const struct rk_request *)steps->state;
+    request.after = after;
+    RK_SET(&request, AFTER);
+    return rk_steps_send(steps, &request, steps->then);
+}
+
+/* Ends with the first page that has items, or else with the last one. */
+static enum rk_status on_page(struct rk_steps *steps, enum rk_status status,
+                              const struct rk_reply *reply)
+{
+    if (status == RK_OK)
+        status = rk_listing_take(&steps->list, steps->ended, reply, &steps->err);
+    if (status != RK_OK || rukun_list_count(steps->list) > 0 || reply->after.size == 0)
+        return status;
+    rukun_list_free(steps->list);
+    steps->list = NULL;
+    return send_next(steps, reply->after);
+}
+
+static enum rk_status on_changed(struct rk_steps *steps, enum rk_status status,
+                                 const struct rk_reply *reply)
+{
+    if (status != RK_OK) return status;
+    steps->number += reply->count;
+    steps->has_effect = steps->number > 0;
+    return reply->after.size != 0 ? send_next(steps, reply->after) : RK_OK;
 }
 
 /* Repeats a redrive or a removal to the end, and adds up its counts. */
-static rukun_status change_all(uint64_t *count, rukun_client *client,
-                               struct rk_request request, enum rk_status status,
-                               rukun_error *err)
+static enum rk_status change_all(struct rk_steps *steps, struct rk_request *request,
+                                 enum rk_status status)
 {
-    char cursor[RK_NAME_MAX];
-    uint64_t total = 0;
-    request.limit = RK_BATCH_MAX;
-    RK_SET(&request, LIMIT);
-    while (status == RK_OK) {
-        struct rk_call *call = NULL;
-        struct rk_request page = request;
-        status = rk_request_call(&call, client, &page, err);
-        if (status != RK_OK) break;
-        struct rk_arena arena;
-        rk_arena_init(&arena);
-        struct rk_reply reply;
-        status = rk_call_wait(call, &arena, &reply, err);
-        if (status == RK_OK) {
-            total += reply.count;
-            status = continue_after(&request, cursor, reply.after, err);
-            rk_call_free(call);
-        }
-        rk_arena_fini(&arena);
-        if (request.after.size == 0) break;
-    }
-    if (status != RK_OK && total > 0) rk_error_set_unknown(err);
-    if (count != NULL) *count = total;
-    return (rukun_status)status;
+    request->limit = RK_BATCH_MAX;
+    RK_SET(request, LIMIT);
+    return send_first(steps, request, status, on_changed);
 }
 
-static rukun_status pause_for(rukun_client *client, struct rk_request *request,
-                              enum rk_status status, uint64_t for_ms, rukun_error *err)
+static enum rk_status pause_for(struct rk_steps *steps, struct rk_request *request,
+                                enum rk_status status, uint64_t for_ms)
 {
     if (status == RK_OK && for_ms == 0)
-        status = rk_error_set(err, RK_ERANGE,
+        status = rk_error_set(&steps->err, RK_ERANGE,
                               "for_ms: must be at least 1, or RUKUN_WAIT_FOREVER");
     if (for_ms != RUKUN_WAIT_FOREVER) {
         request->for_ms = for_ms;
         RK_SET(request, FOR_MS);
     }
-    return send_once(client, request, status, err);
+    return send_once(steps, request, status);
 }
 
-rukun_status rukun_queue_pause(rukun_client *client, const char *topic, uint64_t for_ms,
-                               rukun_error *err)
+enum rk_status rk_queue_pause_begin(struct rk_steps *steps, const char *topic,
+                                    uint64_t for_ms)
 {
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_PAUSE, topic);
-    return pause_for(client, &request, RK_OK, for_ms, err);
+    return pause_for(steps, &request, RK_OK, for_ms);
 }
 
-rukun_status rukun_queue_resume(rukun_client *client, const char *topic, rukun_error *err)
+enum rk_status rk_queue_resume_begin(struct rk_steps *steps, const char *topic)
 {
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_RESUME, topic);
-    return send_once(client, &request, RK_OK, err);
+    return send_once(steps, &request, RK_OK);
 }
 
-rukun_status rukun_selection_pause(rukun_client *client, const rukun_selection *selection,
-                                   uint64_t for_ms, rukun_error *err)
+enum rk_status rk_selection_pause_begin(struct rk_steps *steps,
+                                        const rukun_selection *selection, uint64_t for_ms)
 {
     struct rk_request request;
-    enum rk_status status = select_in(&request, RK_OP_QUEUE_PAUSE, selection, err);
-    return pause_for(client, &request, status, for_ms, err);
+    enum rk_status status = select_in(&request, RK_OP_QUEUE_PAUSE, selection, &steps->err);
+    return pause_for(steps, &request, status, for_ms);
 }
 
-rukun_status rukun_selection_resume(rukun_client *client, const rukun_selection *selection,
-                                    rukun_error *err)
+enum rk_status rk_selection_resume_begin(struct rk_steps *steps,
+                                         const rukun_selection *selection)
 {
     struct rk_request request;
-    enum rk_status status = select_in(&request, RK_OP_QUEUE_RESUME, selection, err);
-    return send_once(client, &request, status, err);
+    enum rk_status status = select_in(&request, RK_OP_QUEUE_RESUME, selection, &steps->err);
+    return send_once(steps, &request, status);
 }
 
-rukun_status rukun_selection_peek(rukun_list **out, rukun_client *client,
-                                  const rukun_selection *selection,
-                                  const rukun_peek_opts *opts, rukun_error *err)
+enum rk_status rk_selection_peek_begin(struct rk_steps *steps,
+                                       const rukun_selection *selection,
+                                       const rukun_peek_opts *opts)
 {
     struct rk_request request;
-    enum rk_status status = select_in(&request, RK_OP_QUEUE_PEEK, selection, err);
-    if (status == RK_OK) status = rk_peek_fill(&request, opts, err);
-    return find_page(out, client, request, status, err);
+    enum rk_status status = select_in(&request, RK_OP_QUEUE_PEEK, selection, &steps->err);
+    if (status == RK_OK) status = rk_peek_fill(&request, opts, &steps->err);
+    return send_first(steps, &request, status, on_page);
 }
 
-rukun_status rukun_selection_redrive(rukun_client *client, const rukun_selection *selection,
-                                     const char *to, uint64_t *moved, rukun_error *err)
+enum rk_status rk_selection_redrive_begin(struct rk_steps *steps,
+                                          const rukun_selection *selection, const char *to)
 {
     struct rk_request request;
-    enum rk_status status = select_in(&request, RK_OP_QUEUE_REDRIVE, selection, err);
+    enum rk_status status =
+        select_in(&request, RK_OP_QUEUE_REDRIVE, selection, &steps->err);
     RK_SET_TEXT(&request, TO, to, to);
-    return change_all(moved, client, request, status, err);
+    return change_all(steps, &request, status);
 }
 
-rukun_status rukun_selection_remove(rukun_client *client, const rukun_selection *selection,
-                                    const rukun_remove_opts *opts, uint64_t *removed,
-                                    rukun_error *err)
+enum rk_status rk_selection_remove_begin(struct rk_steps *steps,
+                                         const rukun_selection *selection,
+                                         const rukun_remove_opts *opts)
 {
+    rukun_error *err = &steps->err;
     rukun_remove_opts own;
     rukun_remove_opts_init(&own);
     struct rk_request request;
     enum rk_status status = select_in(&request, RK_OP_QUEUE_REMOVE, selection, err);
     if (status == RK_OK) status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
     if (status == RK_OK) status = rk_state_fill(&request, own.state, own.dead != 0, err);
-    return change_all(removed, client, request, status, err);
+    return change_all(steps, &request, status);
 }
 
-rukun_status rukun_tenant_set_plan(rukun_client *client, const char *topic,
-                                   const char *tenant, const rukun_plan_opts *opts,
-                                   rukun_error *err)
+enum rk_status rk_set_plan_begin(struct rk_steps *steps, const char *topic,
+                                 const char *tenant, const rukun_plan_opts *opts)
 {
+    rukun_error *err = &steps->err;
     rukun_plan_opts own;
     rukun_plan_opts_init(&own);
     struct rk_request request;
@@ -199,24 +196,116 @@ rukun_status rukun_tenant_set_plan(rukun_client *client, const char *topic,
     if (own.in_flight_max != 0) RK_SET(&request, IN_FLIGHT_MAX);
     if (own.rate_max != 0) RK_SET(&request, RATE_MAX);
     if (own.rate_period_ms != 0) RK_SET(&request, RATE_PERIOD_MS);
-    return send_once(client, &request, status, err);
+    return send_once(steps, &request, status);
+}
+
+enum rk_status rk_remove_plan_begin(struct rk_steps *steps, const char *topic,
+                                    const char *tenant)
+{
+    struct rk_request request;
+    enum rk_status status =
+        select_tenant(&request, RK_OP_QUEUE_PLAN, topic, tenant, &steps->err);
+    return send_once(steps, &request, status);
+}
+
+enum rk_status rk_tenant_counts_begin(struct rk_steps *steps, const char *topic,
+                                      const char *tenant)
+{
+    struct rk_request request;
+    enum rk_status status =
+        select_tenant(&request, RK_OP_QUEUE_TENANTS, topic, tenant, &steps->err);
+    return send_first(steps, &request, status, on_page);
+}
+
+enum rk_status rk_blocked_groups_begin(struct rk_steps *steps, const char *topic,
+                                       const rukun_list_opts *opts)
+{
+    struct rk_request request;
+    rk_request_about(&request, RK_OP_QUEUE_GROUPS, topic);
+    enum rk_status status = rk_page_fill(&request, opts, &steps->err);
+    return send_first(steps, &request, status, on_page);
+}
+
+/* --- the blocking functions */
+
+rukun_status rukun_queue_pause(rukun_client *client, const char *topic, uint64_t for_ms,
+                               rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_queue_pause_begin(&steps, topic, for_ms), err);
+}
+
+rukun_status rukun_queue_resume(rukun_client *client, const char *topic, rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_queue_resume_begin(&steps, topic), err);
+}
+
+rukun_status rukun_selection_pause(rukun_client *client, const rukun_selection *selection,
+                                   uint64_t for_ms, rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_selection_pause_begin(&steps, selection, for_ms), err);
+}
+
+rukun_status rukun_selection_resume(rukun_client *client, const rukun_selection *selection,
+                                    rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_selection_resume_begin(&steps, selection), err);
+}
+
+rukun_status rukun_selection_peek(rukun_list **out, rukun_client *client,
+                                  const rukun_selection *selection,
+                                  const rukun_peek_opts *opts, rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run_list(out, &steps, rk_selection_peek_begin(&steps, selection, opts),
+                             err);
+}
+
+rukun_status rukun_selection_redrive(rukun_client *client, const rukun_selection *selection,
+                                     const char *to, uint64_t *moved, rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    rukun_status status =
+        rk_steps_run(&steps, rk_selection_redrive_begin(&steps, selection, to), err);
+    if (moved != NULL) *moved = steps.number;
+    return status;
+}
+
+rukun_status rukun_selection_remove(rukun_client *client, const rukun_selection *selection,
+                                    const rukun_remove_opts *opts, uint64_t *removed,
+                                    rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    rukun_status status =
+        rk_steps_run(&steps, rk_selection_remove_begin(&steps, selection, opts), err);
+    if (removed != NULL) *removed = steps.number;
+    return status;
+}
+
+rukun_status rukun_tenant_set_plan(rukun_client *client, const char *topic,
+                                   const char *tenant, const rukun_plan_opts *opts,
+                                   rukun_error *err)
+{
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_set_plan_begin(&steps, topic, tenant, opts), err);
 }
 
 rukun_status rukun_tenant_remove_plan(rukun_client *client, const char *topic,
                                       const char *tenant, rukun_error *err)
 {
-    struct rk_request request;
-    enum rk_status status = select_tenant(&request, RK_OP_QUEUE_PLAN, topic, tenant, err);
-    return send_once(client, &request, status, err);
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run(&steps, rk_remove_plan_begin(&steps, topic, tenant), err);
 }
 
 rukun_status rukun_tenant_counts(rukun_list **out, rukun_client *client, const char *topic,
                                  const char *tenant, rukun_error *err)
 {
-    struct rk_request request;
-    enum rk_status status =
-        select_tenant(&request, RK_OP_QUEUE_TENANTS, topic, tenant, err);
-    return find_page(out, client, request, status, err);
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run_list(out, &steps, rk_tenant_counts_begin(&steps, topic, tenant),
+                             err);
 }
 
 rukun_status rukun_queue_controls(rukun_list **out, rukun_client *client, const char *topic,
@@ -232,8 +321,7 @@ rukun_status rukun_queue_blocked_groups(rukun_list **out, rukun_client *client,
                                         const char *topic, const rukun_list_opts *opts,
                                         rukun_error *err)
 {
-    struct rk_request request;
-    rk_request_about(&request, RK_OP_QUEUE_GROUPS, topic);
-    enum rk_status status = rk_page_fill(&request, opts, err);
-    return find_page(out, client, request, status, err);
+    RK_BLOCKING_STEPS(steps, client);
+    return rk_steps_run_list(out, &steps, rk_blocked_groups_begin(&steps, topic, opts),
+                             err);
 }

@@ -2,6 +2,7 @@
 #ifndef RUKUN_JOBSET_JOBSET_H
 #define RUKUN_JOBSET_JOBSET_H
 
+#include "call/steps.h"
 #include "jobs/jobs.h"
 
 /* The state of a set, copied from a response. */
@@ -14,9 +15,31 @@ struct rk_set_state {
 /* jobset.c */
 void rk_set_request(struct rk_request *out, enum rk_op op, const char *topic,
                     const char *name);
-/* Sends a request whose response describes a set. An error leaves *out as it is. */
+/* Reads a response that describes a set, unless status is an error. An error leaves *out as
+ * it is. */
+enum rk_status rk_set_state_take(struct rk_set_state *out, enum rk_status status,
+                                 const struct rk_reply *reply, rukun_error *err);
+/* Sends a request, and does the same with its response. */
 enum rk_status rk_set_call(struct rk_set_state *out, rukun_client *client,
                            struct rk_request *request, rukun_error *err);
+/* The result is steps->jobset. */
+enum rk_status rk_jobset_wait_begin(struct rk_steps *steps, const char *topic,
+                                    const char *name, uint64_t wait_ms);
+enum rk_status rk_jobset_cancel_begin(struct rk_steps *steps, const char *topic,
+                                      const char *name, uint64_t keep_ms);
+enum rk_status rk_jobset_results_call(struct rk_call **out, rukun_client *client,
+                                      const char *topic, const char *name,
+                                      const char *state, const rukun_list_opts *opts,
+                                      rukun_error *err);
+
+/* redrive.c. The result is steps->number. */
+enum rk_status rk_jobset_redrive_begin(struct rk_steps *steps, const char *topic,
+                                       const char *name);
+
+/* submit.c. The result is steps->jobset. */
+enum rk_status rk_jobset_submit_begin(struct rk_steps *steps, const char *topic,
+                                      const char *name, const rukun_message *jobs,
+                                      size_t count, const rukun_submit_opts *opts);
 
 /* handler_sets.c */
 enum { RK_UNOWNED_SETS_MAX = 256 };
@@ -56,16 +79,4 @@ enum rk_status rk_keys_hash(struct rk_slice *out, const struct rk_slice *keys, s
 /* Identifies the keys in any order. */
 enum rk_status rk_keys_digest(uint64_t *out, const struct rk_slice *keys, size_t count,
                               rukun_error *err);
-
-/* repeat.c */
-struct rk_set_repeat {
-    const char *topic, *name;
-    uint64_t added;
-    const struct rk_slice *hashes;
-    size_t count;
-};
-/* Sets *out to the index of the first of `hashes` that the sealed set lacks. It is `count`
- * if there is none, or if the set does not have a hash for each of its `added` jobs. */
-enum rk_status rk_set_find_new(size_t *out, rukun_client *client,
-                               const struct rk_set_repeat *repeat, rukun_error *err);
 #endif

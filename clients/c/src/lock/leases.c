@@ -97,12 +97,13 @@ static struct rukun_lock *find_held(struct rukun_client *client, uint64_t key,
     return NULL;
 }
 
-/* Returns whether the I/O thread must call on_lost earlier than it planned. */
+/* Returns whether the I/O thread must look for losses earlier than it planned. */
 static bool set_safe_until(struct rukun_lock *lock, uint64_t until_ms)
 {
     struct rk_holds *holds = &lock->client->locks->holds;
     lock->safe_until_ms = until_ms;
-    bool is_sooner = lock->on_lost != NULL && until_ms < holds->look_ms;
+    bool is_watched = lock->on_lost != NULL || !rk_list_is_empty(&lock->loss_waits);
+    bool is_sooner = is_watched && until_ms < holds->look_ms;
     if (is_sooner) holds->look_ms = until_ms;
     return is_sooner;
 }

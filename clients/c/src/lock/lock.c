@@ -1,5 +1,6 @@
 /* lock.c - locks: handles with an owner of their own, known to be held by this clock. */
 #include "lock/locks.h"
+#include "lock/loss_waits.h"
 #include "lock/reissue.h"
 #include "shared/options.h"
 
@@ -92,6 +93,7 @@ static struct rukun_lock *lock_alloc(struct rukun_client *client, const char *re
     }
     lock->client = client;
     rk_client_retain(client);
+    rk_list_init(&lock->loss_waits);
     lock->on_lost = opts->on_lost;
     lock->lost_context = opts->context;
     atomic_init(&lock->is_released, true); /* nothing to give back yet */
@@ -128,7 +130,10 @@ static void hold_end(struct rukun_lock *lock)
     pthread_mutex_lock(&lock->client->lock);
     rk_holds_remove(&lock->hold);
     rk_lease_forget(lock);
+    lock->has_ended = true;
+    bool is_awaited = !rk_list_is_empty(&lock->loss_waits);
     pthread_mutex_unlock(&lock->client->lock);
+    if (is_awaited) rk_loss_waits_release(lock);
 }
 
 void rk_lock_destroy(struct rukun_lock *lock)

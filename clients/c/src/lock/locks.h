@@ -52,6 +52,8 @@ struct rukun_lock {
     struct rk_list watch; /* among those whose holders want to hear of a loss */
     void (*on_lost)(void *context, const rukun_lock *lock);
     void *lost_context;
+    struct rk_list loss_waits; /* (lock) see loss_waits.h */
+    bool has_ended;            /* (lock) it is released for good */
 };
 
 /* lock.c */
@@ -103,6 +105,9 @@ struct rk_candidate {
     rukun_lock_opts opts;
 };
 
+/* The name of the election's lock. It also checks the client. */
+enum rk_status rk_election_resource(char out[RK_NAME_MAX + 1], rukun_client *client,
+                                    const char *election, rukun_error *err);
 enum rk_status rk_candidate_init(struct rk_candidate *out, struct rukun_client *client,
                                  const char *election, const char *value,
                                  const rukun_lock_opts *opts, rukun_error *err);
@@ -113,6 +118,10 @@ enum rk_status rk_election_info_call(struct rk_call **out, rukun_client *client,
                                      const char *resource, rukun_error *err);
 
 /* lost.c */
+/* (lock) Until when the lock is held, by what is known now; 0: it is lost. */
+uint64_t rk_lost_at(const struct rukun_lock *lock);
+/* (lock) Makes the I/O thread look for losses by then. */
+void rk_lost_plan(const struct rukun_lock *lock);
 /* It is granted: on_lost is called once, unless it is forgotten before. */
 void rk_lost_watch(struct rukun_lock *lock);
 /* When this returns on_lost does not run, and will not. */

@@ -2,10 +2,11 @@
  * nodes told, of a session that ended, and of a lease that ran out by this client's clock.
  */
 #include "lock/locks.h"
+#include "lock/loss_waits.h"
 
-/* (lock) Until when the lock is held, by what is known now; 0: it is lost. */
-static uint64_t end_of(const struct rukun_client *client, const struct rukun_lock *lock)
+uint64_t rk_lost_at(const struct rukun_lock *lock)
 {
+    const struct rukun_client *client = lock->client;
     if (atomic_load(&lock->hold.is_lost)) return 0;
     uint64_t end_ms = lock->safe_until_ms;
     if (lock->session[0] != '\0') {
@@ -16,17 +17,23 @@ static uint64_t end_of(const struct rukun_client *client, const struct rukun_loc
     return end_ms < lock->hold.end_ms ? end_ms : lock->hold.end_ms;
 }
 
+void rk_lost_plan(const struct rukun_lock *lock)
+{
+    struct rk_holds *holds = &lock->client->locks->holds;
+    uint64_t end_ms = rk_lost_at(lock);
+    if (end_ms >= holds->look_ms) return;
+    holds->look_ms = end_ms;
+    rk_client_wake(lock->client);
+}
+
 void rk_lost_watch(struct rukun_lock *lock)
 {
     struct rukun_client *client = lock->client;
     if (lock->on_lost == NULL) return;
     pthread_mutex_lock(&client->lock);
-    uint64_t end_ms = end_of(client, lock);
-    bool is_sooner = end_ms < client->locks->holds.look_ms;
-    if (is_sooner) client->locks->holds.look_ms = end_ms;
     rk_list_push_back(&client->locks->holds.watched, &lock->watch);
+    rk_lost_plan(lock);
     pthread_mutex_unlock(&client->lock);
-    if (is_sooner) rk_client_wake(client);
 }
 
 void rk_lost_forget(struct rukun_lock *lock)
@@ -50,7 +57,7 @@ static void take_lost(struct rukun_client *client, uint64_t now, struct rk_list 
     holds->look_ms = UINT64_MAX;
     holds->look_session = client->session->number;
     rk_list_each_safe (link, &holds->watched) {
-        uint64_t end_ms = end_of(client, RK_CONTAINER(link, struct rukun_lock, watch));
+        uint64_t end_ms = rk_lost_at(RK_CONTAINER(link, struct rukun_lock, watch));
         if (end_ms <= now) {
             rk_list_remove(link);
             rk_list_push_back(lost, link);
@@ -67,7 +74,10 @@ void rk_lost_tick(struct rukun_client *client, uint64_t now)
     rk_list_init(&lost);
     pthread_mutex_lock(&client->lock);
     bool is_due = now >= holds->look_ms || holds->look_session != client->session->number;
-    if (is_due && !client->is_closing) take_lost(client, now, &lost);
+    if (is_due && !client->is_closing) {
+        take_lost(client, now, &lost);
+        rk_loss_waits_look(client, now);
+    }
     struct rk_list *link;
     while ((link = rk_list_first(&lost)) != NULL) {
         struct rukun_lock *lock = RK_CONTAINER(link, struct rukun_lock, watch);

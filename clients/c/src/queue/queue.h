@@ -38,6 +38,10 @@ uint32_t rk_consume_count(const struct rk_call *call);
  * or the timeout. */
 enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
                               enum rk_op op, const char *id, uint64_t ms, rukun_error *err);
+enum rk_status rk_reject_call(struct rk_call **out, rukun_client *client, const char *id,
+                              const char *reason, rukun_error *err);
+enum rk_status rk_return_call(struct rk_call **out, rukun_client *client, const char *id,
+                              rukun_error *err);
 enum rk_status rk_snooze_call(struct rk_call **out, struct rukun_client *client,
                               const char *id, uint64_t delay_ms, rukun_error *err);
 enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,

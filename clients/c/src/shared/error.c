@@ -19,7 +19,7 @@ const char *rukun_version(void)
 enum rk_status rk_error_set(rukun_error *err, enum rk_status status, const char *format,
                             ...)
 {
-    if (err == NULL || err->struct_size < sizeof(*err)) return status;
+    if (err == NULL) return status;
     rukun_error_init(err);
     err->code = (rukun_status)status;
     err->retryable = rk_status_info(status)->is_retryable;
@@ -35,20 +35,18 @@ enum rk_status rk_error_set(rukun_error *err, enum rk_status status, const char 
 enum rk_status rk_error_of_api(rukun_error *err, const struct rk_api_error *error)
 {
     (void)rk_error_set(err, error->status, "%s", error->text);
-    if (err != NULL && err->struct_size >= sizeof(*err))
-        (void)snprintf(err->field, sizeof(err->field), "%s", error->field);
+    if (err != NULL) (void)snprintf(err->field, sizeof(err->field), "%s", error->field);
     return error->status;
 }
 
 void rk_error_set_unknown(rukun_error *err)
 {
-    if (err != NULL && err->struct_size >= sizeof(*err))
-        err->outcome = RUKUN_OUTCOME_UNKNOWN;
+    if (err != NULL) err->outcome = RUKUN_OUTCOME_UNKNOWN;
 }
 
 void rk_error_copy(rukun_error *err, const rukun_error *from)
 {
-    if (err != NULL && err->struct_size >= sizeof(*err)) *err = *from;
+    if (err != NULL) *err = *from;
 }
 
 bool rk_status_is_outage(enum rk_status status)
@@ -59,6 +57,5 @@ bool rk_status_is_outage(enum rk_status status)
 
 const char *rk_error_text(const rukun_error *err, enum rk_status status)
 {
-    bool is_filled = err != NULL && err->struct_size >= sizeof(*err);
-    return is_filled ? err->message : rk_status_info(status)->title;
+    return err != NULL ? err->message : rk_status_info(status)->title;
 }

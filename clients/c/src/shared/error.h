@@ -3,7 +3,7 @@
 #define RUKUN_SHARED_ERROR_H
 
 #include "api/api.h"
-#include "rukun.h"
+#include "rukun_private.h"
 
 enum rk_status rk_error_set(rukun_error *err, enum rk_status status, const char *format,
                             ...) __attribute__((format(printf, 3, 4)));

@@ -12,6 +12,7 @@ void rk_holds_init(struct rk_holds *holds)
         rk_list_init(&holds->buckets[i]);
     holds->epoch = 1;
     rk_list_init(&holds->watched);
+    rk_list_init(&holds->loss_waits);
     holds->look_ms = UINT64_MAX;
 }
 

@@ -45,6 +45,7 @@ struct rk_holds { /* zeroed, then init */
     uint64_t early_count;
     /* Who wants to hear of a loss: lost.c. */
     struct rk_list watched;
+    struct rk_list loss_waits;
     uint64_t look_ms;      /* when one of them may be lost; 0: one is */
     uint64_t look_session; /* number of the client's session at the last look */
     const void *telling;   /* whose holder hears of it now */
