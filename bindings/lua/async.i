@@ -54,6 +54,11 @@ static int outcome_push(lua_State *L, rukun_pending *ended)
     rukun_status status = rukun_pending_result(ended, &err);
     if (status != RUKUN_OK) return error_push(L, status, &err);
     if (rukun_pending_limit(ended) != NULL) return limit_push(L, rukun_pending_limit(ended));
+    if (rukun_pending_leader(ended) != NULL) {
+        lua_pushstring(L, rukun_pending_leader(ended));
+        lua_pushinteger(L, (lua_Integer)rukun_pending_number(ended));
+        return 2;
+    }
     void *made = NULL;
     if ((made = rukun_pending_lock(ended)) != NULL)
         SWIG_NewPointerObj(L, made, SWIGTYPE_p_rukun_lock, 1);

@@ -312,10 +312,25 @@ static int error_push(lua_State *L, rukun_status status, const rukun_error *err)
 %wrapper %{
 SWIGEXPORT int SWIG_init(lua_State *L);
 
-/* The name under which require "rukun._rukun" looks for it. */
+/* The name under which require "rukun._rukun" looks for it. SWIG sets globals, which get their
+ * former values back. */
 SWIGEXPORT int luaopen_rukun__rukun(lua_State *L)
 {
-    return SWIG_init(L);
+    static const char *const names[] = {SWIG_name, "swig_type", "swig_equals"};
+    const int count = sizeof(names) / sizeof(names[0]);
+    lua_pushglobaltable(L);
+    int globals = lua_gettop(L);
+    for (int i = 0; i < count; i++) {
+        lua_pushstring(L, names[i]);
+        lua_rawget(L, globals);
+    }
+    int result_count = SWIG_init(L);
+    for (int i = 0; i < count; i++) {
+        lua_pushstring(L, names[i]);
+        lua_pushvalue(L, globals + 1 + i);
+        lua_rawset(L, globals);
+    }
+    return result_count;
 }
 %}
 

@@ -16,6 +16,7 @@
 local core = require "rukun._rukun"
 local calls = require "rukun.calls"
 local hooks = require "rukun.hooks"
+local running = require "rukun.running"
 local stopping = require "rukun.stopping"
 local versions = require "rukun.versions"
 
@@ -27,22 +28,39 @@ local Task = {}
 Task.__index = Task
 Task.__name = "rukun.Task"
 
-local task_count = 0 -- of all loops
+local spawned_count = 0
 
-local function count_task(loop, change)
-    loop.count, task_count = loop.count + change, task_count + change
+local function count_task(task, change)
+    local loop = task.loop
+    loop.count, running.count = loop.count + change, running.count + change
+    loop.tasks[task] = change > 0 or nil
 end
 
--- What a task does until it rests or ends. What it raises goes to whoever runs the loop.
+local function finish(task)
+    if task.is_done then return end
+    task:cancel() -- an error can leave a call behind
+    task.number, task.is_done = nil, true
+    count_task(task, -1)
+end
+
+-- The body of a task's coroutine. xpcall lets the <close> variables of a failed task yield, and
+-- keeps the task's error if they raise another.
+local function run_task(task, run, ...)
+    if not versions.can_yield_in_pcall then return run(...) end
+    local ok, last = xpcall(run, function(problem)
+        task.failure = task.failure or debug.traceback(tostring(problem), 2)
+        return problem
+    end, ...)
+    if not ok then task.failure = task.failure or tostring(last) end
+end
+
+-- Runs a task until it yields or ends. Its error goes to whoever runs the loop.
 local function resume(task, ...)
-    local ok, problem = coroutine.resume(task.coroutine, ...)
+    local ok, problem = running.resume(task, ...)
     if coroutine.status(task.coroutine) ~= "dead" then return end
-    task.is_done = true
-    count_task(task.loop, -1)
-    if not ok then
-        local closing = versions.close(task.coroutine)
-        error(debug.traceback(task.coroutine, tostring(closing or problem)), 0)
-    end
+    finish(task)
+    if task.failure then error(task.failure, 0) end
+    if not ok then error(debug.traceback(task.coroutine, tostring(problem)), 0) end
 end
 
 -- In the child of a fork the loop starts over. Tasks that were waiting belong to the parent and
@@ -50,8 +68,8 @@ end
 local function completions_of(self)
     if self.process == core.process_id() then return self.completions end
     for _, task in pairs(self.waiting) do
-        task.number, task.is_done = nil, true
-        count_task(self, -1)
+        task.number = nil
+        finish(task)
     end
     self.waiting = {}
     self.completions, self.process = assert(core.completions_new()), core.process_id()
@@ -60,39 +78,49 @@ end
 
 --- Starts a task, which runs until its first call.
 function Loop:spawn(run, ...)
-    local task = setmetatable({ loop = self, coroutine = coroutine.create(run) }, Task)
-    calls.loops[task.coroutine] = self
-    self.tasks[task.coroutine] = task
-    count_task(self, 1)
-    resume(task, ...)
+    if type(run) ~= "function" then error("spawn: expected function, got " .. type(run), 2) end
+    spawned_count = spawned_count + 1
+    local task = setmetatable({ loop = self, id = spawned_count }, Task)
+    task.coroutine = coroutine.create(run_task)
+    running.tasks[task.coroutine] = task
+    count_task(task, 1)
+    resume(task, task, run, ...)
     return task
 end
 
--- For rukun.calls: starts a call; what it gave.
-function Loop:await(retry, start, ...)
+-- Only the loop passes the task first, so nothing else that resumes it passes for a response.
+local function receive(task, sender, ...)
+    if sender == task then return ... end
+    return receive(task, coroutine.yield())
+end
+
+-- For rukun.calls: starts a call, and returns its results.
+function Task:await(retry, start, ...)
     local arguments = versions.pack(...)
-    arguments[arguments.n + 1] = completions_of(self)
+    arguments[arguments.n + 1] = completions_of(self.loop)
+    self:cancel() -- a debug hook may have raised between the start of a call and its yield
+    self.number = nil
     local number, message, code, details =
         calls.with_retry(retry, start, versions.unpack(arguments, 1, arguments.n + 1))
     if not number then return nil, message, code, details end
-    local task = self.tasks[coroutine.running()]
-    self.waiting[number], task.number = task, number
-    return coroutine.yield()
+    self.loop.waiting[number], self.number = self, number
+    return receive(self, coroutine.yield())
 end
 
 local function take(self, number, ...)
     if not number then return false end
     local task = self.waiting[number]
-    self.waiting[number], task.number = nil, nil
+    self.waiting[number] = nil
+    local is_awaited = task ~= nil and task.number == number
+    if is_awaited then task.number = nil end
     hooks.report_calls()
-    resume(task, ...)
+    if is_awaited and coroutine.status(task.coroutine) == "suspended" then resume(task, task, ...) end
     return true
 end
 
 -- For rukun.stopping: after SIGTERM, the task's calls are cancelled after that many seconds.
-function Loop:stop_after(thread, seconds)
-    local task = self.tasks[thread]
-    task.grace, task.stops_at = seconds, nil
+function Task:stop_after(seconds)
+    self.grace, self.stops_at = seconds, nil
 end
 
 local function cancel_stopped(self)
@@ -108,7 +136,7 @@ function Loop:step()
     hooks.supply_tokens()
     if core.is_stopping() then cancel_stopped(self) end
     while take(self, core.completions_take(completions_of(self))) do end
-    stopping.limit_other_tasks(task_count)
+    stopping.limit_other_tasks(running.count)
 end
 
 --- Until all tasks have ended.
@@ -141,7 +169,7 @@ function async.loop()
         completions = completions,
         process = core.process_id(),
         count = 0, -- tasks that have not ended
-        tasks = setmetatable({}, { __mode = "k" }),
+        tasks = {}, -- those tasks, as keys
         waiting = {},
     }, Loop)
 end

@@ -5,6 +5,7 @@ local failures = require "rukun.failures"
 local middleware = require "rukun.middleware"
 local notices = require "rukun.notices"
 local shared = require "rukun.jobs"
+local running = require "rukun.running"
 local stopping = require "rukun.stopping"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
@@ -34,7 +35,7 @@ local function call_with_timeout(handle, job, timeout)
         core.keepalive_stop_after(job.keepalive, values.milliseconds(timeout, "timeout"))
     end
     local hook, mask, count = debug.gethook()
-    if not core.loops[coroutine.running()] then core.timed_job = job end
+    if not running.own_task() then core.timed_job = job end
     local function restore()
         core.timed_job = nil
         core.interrupt_at(0)
@@ -58,7 +59,7 @@ end
 
 -- Lua has no timers, so this blocks. In a task it is short, because it delays the other tasks.
 local function pause_after_error(seconds)
-    seconds = core.loops[coroutine.running()] and TASK_PAUSE_SECONDS or seconds or ERROR_SECONDS
+    seconds = running.own_task() and TASK_PAUSE_SECONDS or seconds or ERROR_SECONDS
     local idle = core.completions_new()
     if idle then core.completions_wait(idle, values.milliseconds(seconds, "pause")) end
 end

@@ -1,6 +1,7 @@
 -- The graceful stop of queue:run after SIGTERM. stopping.i has the signal handler.
 
 local core = require "rukun.calls"
+local running = require "rukun.running"
 local versions = require "rukun.versions"
 
 local stopping = { is_stopping = core.is_stopping }
@@ -13,8 +14,6 @@ local others_end_at -- when the signal is raised again; math.huge once no task i
 
 function stopping.has_stopped() return has_stopped end
 
-local can_yield_in_pcall = _VERSION ~= "Lua 5.1" or rawget(_G, "jit") ~= nil
-
 local function after(done, ...)
     done()
     return ...
@@ -22,7 +21,7 @@ end
 
 --- Like versions.finally. A task of Lua 5.1 cannot wait inside pcall, so an error skips done().
 function stopping.finally(done, work, ...)
-    if can_yield_in_pcall or not core.loops[coroutine.running()] then
+    if versions.can_yield_in_pcall or not running.own_task() then
         return versions.finally(done, work, ...)
     end
     return after(done, work(...))
@@ -64,10 +63,9 @@ end
 --- Calls work(...). After SIGTERM, a call in it is cancelled once it has waited for `grace`
 --- seconds. The work must not include a handler.
 function stopping.within(grace, work, ...)
-    local running = coroutine.running()
-    local loop = core.loops[running]
+    local task = running.own_task()
     local function set(seconds)
-        if loop then loop:stop_after(running, seconds) else core.stop_after(seconds) end
+        if task then task:stop_after(seconds) else core.stop_after(seconds) end
     end
     set(grace)
     return stopping.finally(function() set(nil) end, work, ...)

@@ -4,19 +4,15 @@
 local versions = {
     pack = table.pack or function(...) return { n = select("#", ...), ... } end,
     unpack = table.unpack or unpack,
+    isyieldable = coroutine.isyieldable, -- nil before Lua 5.3
+    -- This includes the iterator of a for loop.
+    can_yield_in_pcall = _VERSION ~= "Lua 5.1" or rawget(_G, "jit") ~= nil,
 }
 
 --- "integer" also for 1.0 where a number does not know which of the two it is.
 versions.type_of = math.type or function(number)
     if type(number) ~= "number" then return nil end
     return number % 1 == 0 and number >= -2 ^ 53 and number <= 2 ^ 53 and "integer" or "float"
-end
-
---- Ends a coroutine that failed: what its closing variables raised, or nil.
-function versions.close(thread)
-    if not coroutine.close then return nil end
-    local _, problem = coroutine.close(thread)
-    return problem
 end
 
 local function finish(done, ok, ...)
