@@ -9,6 +9,8 @@ import { decodeValue } from "../values";
 import { checkSignal, invalid, milliseconds } from "./arguments";
 import { now } from "./clock";
 import { ignore, RequestOptions, WAIT_MAX_MS } from "./core";
+import type { Mergeable } from "./merge";
+import type { Turn } from "./order";
 import { slotsOf } from "./slots";
 
 const ENCODING = { name: "request" };
@@ -62,6 +64,17 @@ export class Call<R = unknown> {
   /** Set when an attempt is cancelled. Resolves with whether the node has confirmed its end. */
   isUndone: Promise<boolean> | undefined = undefined;
   confirmUndo: (isUndone: boolean) => void = ignore;
+
+  /** Its places in the lanes of order.ts, and how many of them are not granted yet. */
+  readonly turns: Turn[] = [];
+  missingTurns = 0;
+  /** Set if it was held, and may share a request. See merge.ts. */
+  mergeable: Mergeable | undefined = undefined;
+  /** Of a merged call: the request that it shares. */
+  carrier: Call | undefined = undefined;
+  /** Of a carrier: all its calls, and how many of them have not ended. */
+  members: readonly Call[] | undefined = undefined;
+  membersLeft = 0;
 
   /** The number in the request ID. 0 for a read. */
   seq = 0;
