@@ -49,9 +49,12 @@ class Batch:
             yield from _windows(self._batches())
         if len(self._versions) < len(self._entries):
             yield from _windows(
-                Request([key], len(value[0]), _rukun.cache_put_start,
-                        (self._cache, key, value, self._options))
-                for key, value in self._entries.items() if key not in self._versions)
+                self._single(key) for key in self._entries if key not in self._versions)
+
+    def _single(self, key: str) -> Request:
+        value = self._entries[key]
+        return Request([key], len(value[0]), _rukun.cache_put_start,
+                       (self._cache, key, value, self._options))
 
     def _batches(self) -> Iterator[Request]:
         shared = "".join(f',"{name}":{values.to_json(value)}'
@@ -66,6 +69,7 @@ class Batch:
 
         for key, (data, encoding) in self._entries.items():
             if len(data) > _BATCHED_BYTES_MAX:
+                yield self._single(key)
                 continue
             value = f'"value":{data.decode()}' if encoding == _rukun.JSON else \
                 f'"value_base64":"{binascii.b2a_base64(data, newline=False).decode()}"'

@@ -12,7 +12,7 @@ import inspect
 import json
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from .. import _rukun, errors, hooks, process, retries, values
@@ -149,6 +149,31 @@ class Calls:
                 ended.borrowed[number] = arguments
                 _rukun.pending_cancel(number)
             ended.late.pop(number, None)
+            raise
+
+    async def run_all(self, calls: Iterable[tuple[Callable[..., int], tuple[Any, ...]]]) -> list[Any]:
+        """Runs calls that get nothing to give back, and returns their results or exceptions. All
+        start before another task runs, so that its writes come after them."""
+        loop = asyncio.get_running_loop()
+        ended = self._loops.get(loop) or self._begin(loop)
+        futures: list[asyncio.Future[Any]] = []
+        started: dict[int, asyncio.Future[Any]] = {}
+        for start, arguments in calls:
+            futures.append(loop.create_future())
+            try:
+                number = ended.start(retries.of_task.get(), start, arguments)
+                started[number] = ended.futures[number] = futures[-1]
+            except (errors.Error, ValueError) as error:
+                futures[-1].set_exception(error)
+        try:
+            return list(await asyncio.gather(*futures, return_exceptions=True))
+        except asyncio.CancelledError:
+            # The number of a call that has ended may belong to another call by now.
+            started = {number: future for number, future in started.items() if future.cancelled()}
+            for number in started.keys() - ended.late.keys():
+                _rukun.pending_cancel(number)
+            for number, future in started.items():
+                await ended.over(number, future)
             raise
 
     async def finish(self, start: Callable[..., int], *arguments: Any) -> Any:

@@ -30,6 +30,7 @@ EXTENSIONS = frozenset("""
     memoize hashed_keys runtime main_thread shutdown_timeout declarations cancel_with_job
     bad_options thread_pools panics thread_exceptions handler_tasks timed_polls
     deferred_iterators deferred_promises unawaited_calls returned_follow_ups
+    write_order start_functions
 """.split())
 CAPABILITIES = EXTENSIONS | frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel

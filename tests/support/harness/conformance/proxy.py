@@ -55,8 +55,9 @@ class DropResponse(Step):
 class Reject(Step):
     """The proxy responds with an error, and the node never sees the request."""
 
-    def __init__(self, code: str, outcome: str = "not_done", times: float = 1, detail: str = ""):
-        super().__init__(times)
+    def __init__(self, code: str, outcome: str = "not_done", times: float = 1, detail: str = "",
+                 when: Callable[[Fields], object] = lambda fields: True):
+        super().__init__(times, when)
         status, retryable = _STATUSES[code]
         self.problem = {"type": f"urn:rukun:{code}", "title": code, "status": status, "code": code,
                         "detail": detail or f"injected {code}", "retryable": retryable,

@@ -12,7 +12,7 @@ LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError",
          "run_on_error": "a worker reports to the logger"}
 OFFERS = {"memoize", "hashed_keys", "runtime", "main_thread", "cancel_with_job",
           "handler_tasks", "unawaited_calls",
-          "deferred_iterators", "deferred_promises", "returned_follow_ups"}
+          "deferred_iterators", "deferred_promises", "returned_follow_ups", "write_order"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 #include <rukun.h>
+#include <rukun/async.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
@@ -27,6 +28,8 @@ struct command {
     rukun_lock *lock;
     const char *job; /* a delivery ID */
     atomic_bool is_lost;
+    rukun_completions *completions; /* NULL unless it has `is_started` */
+    rukun_pending *pending;
 };
 
 /* A table of operations ends with a NULL name. */
@@ -107,6 +110,11 @@ void middleware_of(rukun_run_opts *opts, struct layers *layers,
                    const struct command *command);
 /* The digits of the middleware that the calling thread is in. */
 const char *middleware_scope(void);
+
+/* started.c */
+
+void started_begin(struct command *command);
+rukun_status started_wait(struct command *command);
 
 /* callbacks.c: handles `cancel`, `resume` and `stop`. */
 void callback_control(struct command *command, json_t *message);

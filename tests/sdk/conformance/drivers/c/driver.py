@@ -16,7 +16,7 @@ LACKS = {
     "own_topic": "librukun has no queue handle, so it looks a job up by its ID",
     "zero_options": "0 in an option struct means unset",
 }
-OFFERS = {"bad_options", "thread_pools"}
+OFFERS = {"bad_options", "thread_pools", "write_order", "start_functions"}
 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:

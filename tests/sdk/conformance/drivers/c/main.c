@@ -80,7 +80,8 @@ static void *run(void *context)
         send_error(command, "driver", "unknown command");
         return NULL;
     }
-    rukun_status status = operation->run(command);
+    rukun_status status =
+        command->completions != NULL ? started_wait(command) : operation->run(command);
     if (status == RUKUN_OK)
         send_line(command, "result", command->result);
     else
@@ -107,6 +108,7 @@ static void start(json_t *request)
     command->job = text_of(command, "job");
     if (command->job != NULL) command->client = job_client(command->job);
 
+    if (flag_of(command, "is_started")) started_begin(command);
     command->previous = newest;
     newest = command;
     pthread_t thread;

@@ -14,7 +14,7 @@ LACKS = {
     "handler_timeout": "a timeout interrupts Lua code, but not a handler that waits",
     "stop_notice": "only SIGTERM stops queue:run from outside, and the driver shares its process",
 }
-OFFERS = {"memoize", "main_thread", "declarations"}
+OFFERS = {"memoize", "main_thread", "declarations", "write_order"}
 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:

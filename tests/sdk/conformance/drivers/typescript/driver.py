@@ -10,7 +10,7 @@ LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1",
          "near": "the TypeScript SDK has no near cache",
          "empty_fill": "a function must return a value"}
 OFFERS = {"shutdown_timeout", "declarations", "bad_options", "timed_polls",
-          "deferred_iterators", "deferred_promises", "unawaited_calls"}
+          "deferred_iterators", "deferred_promises", "unawaited_calls", "write_order"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
