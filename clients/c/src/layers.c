@@ -95,6 +95,7 @@ static void cluster_switched(struct rukun_client *client)
 
 static void call_created(struct rk_call *call, const struct rk_request *request)
 {
+    rk_merging_init(call, request);
     rk_barrier_call_begin(call, request);
     rk_keepalive_call_begin(call, request);
     rk_acks_call_begin(call);
@@ -183,6 +184,8 @@ static const struct rk_features features = {
     .created = call_created,
     .repeated = rk_lease_call_repeated,
     .prepare = call_prepare,
+    .merge = rk_merge,
+    .left_carrier = rk_merge_leave,
     .responded = call_responded,
     .invalid = rk_work_note_invalid,
     .decoded = call_decoded,

@@ -5,7 +5,7 @@
 
 #include "cache/cache.h"
 #include "cache/near.h"
-#include "call/steps.h"
+#include "jobs/steps.h"
 #include "jobs/jobs.h"
 #include "lock/extend.h"
 #include "lock/loss_waits.h"

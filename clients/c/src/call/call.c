@@ -164,7 +164,6 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
         rk_call_free(call);
         return status;
     }
-    rk_merging_init(call, request);
     pthread_mutex_lock(&client->lock);
     call->group = rk_topology_group(client, request, info);
     if (request->topics.count > 0)

@@ -41,6 +41,27 @@ void rk_calls_fini(struct rk_calls *calls)
 }
 
 /* Leaves all of the thread's books, then wakes the caller or runs done. */
+void rk_io_queue_in_turn(struct rk_call *call)
+{
+    if (call->turns.missing_count == 0) {
+        rk_io_queue(call);
+        return;
+    }
+    call->state = RK_CALL_HELD;
+    rk_list_remove(&call->link);
+    rk_list_push_back(&call->client->calls->order.held, &call->link);
+}
+
+static void release_held(struct rk_call *call)
+{
+    if (call->state != RK_CALL_HELD) return;
+    /* Redis forgets the request IDs of a client by their age, so it gets a recent one. */
+    pthread_mutex_lock(&call->client->lock);
+    rk_call_number(call);
+    pthread_mutex_unlock(&call->client->lock);
+    rk_io_queue(call);
+}
+
 static void call_end(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
@@ -48,8 +69,8 @@ static void call_end(struct rk_call *call)
     rk_list_remove(&call->link);
     if (rk_heap_has(&call->timer)) rk_heap_remove(&client->calls->deadlines, &call->timer);
     call->state = RK_CALL_DONE;
-    if (call->merging.carrier != NULL) rk_merge_leave(call);
-    if (call->turns.count != 0) rk_order_leave(call);
+    if (call->merging.carrier != NULL) client->calls->features->left_carrier(call);
+    if (call->turns.count != 0) rk_order_leave(call, release_held);
     pthread_mutex_lock(&client->lock);
     call->is_done = true;
     rk_list_remove(&call->abandon);
@@ -145,7 +166,7 @@ static void take_call(struct rk_call *call)
 {
     if (!admit(call)) return;
     if (call->turns.count == 0 || rk_order_enter(call) == RK_OK)
-        rk_order_continue(call);
+        rk_io_queue_in_turn(call);
     else
         rk_io_finish(call, RK_ENOMEM, "out of memory");
 }

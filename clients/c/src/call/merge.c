@@ -187,7 +187,7 @@ static void send_singly(struct rk_call *member, const struct rk_call *carrier)
         member->last_status = RK_EBUSY;
         memcpy(member->last_text, carrier->last_text, sizeof(member->last_text));
     }
-    rk_order_continue(member);
+    rk_io_queue_in_turn(member);
 }
 
 static void carrier_done(struct rk_call *carrier, void *context)
@@ -269,8 +269,8 @@ static void board(struct rk_call *carrier, struct rk_call *first,
 
 struct rk_call *rk_merge(struct rk_call *first)
 {
-    if (first->merging.shape == 0 || first->unsure_count != 0 ||
-        first->last_status == RK_EBUSY || neighbor(first, first) == NULL)
+    if (first->unsure_count != 0 || first->last_status == RK_EBUSY ||
+        neighbor(first, first) == NULL)
         return NULL;
     bool is_put = first->op == RK_OP_CACHE_PUT;
     const struct rk_call *last = is_put ? last_put(first) : last_publish(first);

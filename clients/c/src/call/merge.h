@@ -29,7 +29,8 @@ struct rk_merging {
 
 /* Describes a new call that has its turns. */
 void rk_merging_init(struct rk_call *call, const struct rk_request *request);
-/* (io) Returns a queued carrier for this queued call and those behind it, or NULL. */
+/* (io) Returns a queued carrier for this queued call, which has a shape, and those behind
+ * it, or NULL. */
 struct rk_call *rk_merge(struct rk_call *first);
 /* (io) A member has ended before its carrier. The last one cancels the carrier. */
 void rk_merge_leave(struct rk_call *member);

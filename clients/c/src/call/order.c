@@ -127,30 +127,7 @@ enum rk_status rk_order_enter(struct rk_call *call)
     return RK_OK;
 }
 
-void rk_order_continue(struct rk_call *call)
-{
-    if (call->turns.missing_count == 0) {
-        rk_io_queue(call);
-        return;
-    }
-    call->state = RK_CALL_HELD;
-    rk_list_remove(&call->link);
-    rk_list_push_back(&call->client->calls->order.held, &call->link);
-}
-
-static void grant(struct rk_turn *turn)
-{
-    struct rk_call *call = turn->call;
-    turn->is_granted = true;
-    if (--call->turns.missing_count != 0 || call->state != RK_CALL_HELD) return;
-    /* Redis forgets the request IDs of a client by their age, so it gets a recent one. */
-    pthread_mutex_lock(&call->client->lock);
-    rk_call_number(call);
-    pthread_mutex_unlock(&call->client->lock);
-    rk_io_queue(call);
-}
-
-void rk_order_leave(struct rk_call *call)
+void rk_order_leave(struct rk_call *call, void (*release)(struct rk_call *call))
 {
     for (uint32_t i = 0; i < call->turns.count; i++) {
         struct rk_turn *turn = &call->turns.items[i];
@@ -160,8 +137,10 @@ void rk_order_leave(struct rk_call *call)
         rk_list_remove(&turn->link);
         turn->lane = NULL;
         for (; next != NULL && !next->is_granted && may_grant(next);
-             next = turn_at(lane, next->link.next))
-            grant(next);
+             next = turn_at(lane, next->link.next)) {
+            next->is_granted = true;
+            if (--next->call->turns.missing_count == 0) release(next->call);
+        }
         if (!rk_list_is_empty(&lane->turns)) continue;
         rk_map_remove(&call->client->calls->order.lanes, &lane->node);
         rk_free(lane);

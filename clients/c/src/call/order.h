@@ -51,11 +51,9 @@ void rk_turns_fini(struct rk_turns *turns);
 
 /* (io) Appends the turns of a submitted call to their lanes. RK_ENOMEM: end the call. */
 RK_MUST_CHECK enum rk_status rk_order_enter(struct rk_call *call);
-/* (io) Queues the call if all its turns are granted, and otherwise holds it. */
-void rk_order_continue(struct rk_call *call);
-/* (io) Removes the turns of a call that has ended, and queues the calls that waited only
+/* (io) Removes the turns of a call that has ended, and releases the calls that waited only
  * for it. */
-void rk_order_leave(struct rk_call *call);
+void rk_order_leave(struct rk_call *call, void (*release)(struct rk_call *call));
 /* (io) The call behind this one in its first lane, or NULL. */
 struct rk_call *rk_order_next(const struct rk_call *call);
 /* (io) Sets the error that a held call reports if it ends now. */

@@ -1,8 +1,8 @@
-/* tenant.h - the operations of rukun/tenant.h, for both interfaces. See call/steps.h. */
+/* tenant.h - the operations of rukun/tenant.h, for both interfaces. See jobs/steps.h. */
 #ifndef RUKUN_JOBS_TENANT_H
 #define RUKUN_JOBS_TENANT_H
 
-#include "call/steps.h"
+#include "jobs/steps.h"
 
 enum rk_status rk_queue_pause_begin(struct rk_steps *steps, const char *topic,
                                     uint64_t for_ms);

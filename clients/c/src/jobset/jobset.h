@@ -2,7 +2,7 @@
 #ifndef RUKUN_JOBSET_JOBSET_H
 #define RUKUN_JOBSET_JOBSET_H
 
-#include "call/steps.h"
+#include "jobs/steps.h"
 #include "jobs/jobs.h"
 
 /* The state of a set, copied from a response. */

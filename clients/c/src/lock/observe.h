@@ -2,7 +2,7 @@
 #ifndef RUKUN_LOCK_OBSERVE_H
 #define RUKUN_LOCK_OBSERVE_H
 
-#include "call/steps.h"
+#include "jobs/steps.h"
 
 /* The arguments of rukun_election_observe. */
 struct rk_observation {

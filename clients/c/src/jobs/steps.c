@@ -1,6 +1,6 @@
 /* steps.c - the state of an operation between its requests, and the blocking way to run it.
  */
-#include "call/steps.h"
+#include "jobs/steps.h"
 
 #include <string.h>
 
