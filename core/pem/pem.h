@@ -55,6 +55,12 @@ RK_MUST_CHECK enum rk_status rk_pem_use_pair(SSL_CTX *to, const char *cert, cons
                                              const char **wrong, char why[RK_PEM_WHY_MAX]);
 /* In seconds since 1970; 0 if the time is malformed. */
 int64_t rk_pem_seconds(const ASN1_TIME *time);
+/* Positive for a future time, negative for any other, and 0 for a malformed one. */
+int rk_pem_compare_to_now(const ASN1_TIME *time);
+/* The certificates and lists in a store, which must outlive the result. NULL if memory runs
+ * out, which OpenSSL's functions treat as an empty stack. */
+STACK_OF(X509_OBJECT) * rk_pem_objects_new(X509_STORE *store);
+void rk_pem_objects_free(STACK_OF(X509_OBJECT) * objects);
 /* Whose certificate it is, by its common name. "": it has none, or none that one can rely
  * on, as several of them, one that is too long, or one with a NUL in it. */
 void rk_pem_common_name(const X509 *cert, char *out, size_t size);
@@ -68,6 +74,7 @@ RK_MUST_CHECK enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path,
 /* Makes verification with this store reject a certificate if a list in the store revokes it
  * or a CA above it. Delta, partitioned and indirect lists count too. */
 void rk_pem_check_revocations(X509_STORE *store);
-/* Whether a list in the store revokes this CA, or a CA above it in the store. */
-bool rk_pem_is_revoked(const X509_STORE *store, X509 *ca);
+/* Whether a list in the store revokes this CA, or a CA above it in the store. Also true
+ * if memory runs out. */
+bool rk_pem_is_revoked(X509_STORE *store, X509 *ca);
 #endif

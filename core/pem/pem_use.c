@@ -33,7 +33,7 @@ static enum rk_status lacks(char why[RK_PEM_WHY_MAX], const char *wanted,
 /* A file can still have a certificate from before its renewal, with the same key. */
 static bool is_missing_or_expired(const X509 *cert)
 {
-    return cert == NULL || X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
+    return cert == NULL || rk_pem_compare_to_now(X509_get0_notAfter(cert)) < 0;
 }
 
 /* The certificate of the key. */
@@ -109,6 +109,32 @@ int64_t rk_pem_seconds(const ASN1_TIME *time)
     bool is_valid = epoch != NULL && ASN1_TIME_diff(&days, &seconds, epoch, time) == 1;
     ASN1_TIME_free(epoch);
     return is_valid ? (int64_t)days * 86400 + seconds : 0;
+}
+
+int rk_pem_compare_to_now(const ASN1_TIME *time)
+{
+    int days = 0, seconds = 0;
+    if (ASN1_TIME_diff(&days, &seconds, NULL, time) != 1) return 0;
+    return days > 0 || seconds > 0 ? 1 : -1;
+}
+
+/* OpenSSL 3.3 added X509_STORE_get1_objects, and 4.0 deprecates X509_STORE_get0_objects. */
+STACK_OF(X509_OBJECT) * rk_pem_objects_new(X509_STORE *store)
+{
+#if OPENSSL_VERSION_PREREQ(3, 3)
+    return X509_STORE_get1_objects(store);
+#else
+    return sk_X509_OBJECT_dup(X509_STORE_get0_objects(store));
+#endif
+}
+
+void rk_pem_objects_free(STACK_OF(X509_OBJECT) * objects)
+{
+#if OPENSSL_VERSION_PREREQ(3, 3)
+    sk_X509_OBJECT_pop_free(objects, X509_OBJECT_free);
+#else
+    sk_X509_OBJECT_free(objects);
+#endif
 }
 
 void rk_pem_common_name(const X509 *cert, char *out, size_t size)

@@ -20,10 +20,9 @@ static bool has_signed(X509 *ca, X509 *cert)
 
 /* The CA that signed the certificate, or NULL. `presented` is the peer's chain, or NULL. It
  * can supply a CA that the operator has removed from the CA file. */
-static X509 *find_issuer(const X509_STORE *store, const STACK_OF(X509) * presented,
-                         X509 *cert)
+static X509 *find_issuer(const STACK_OF(X509_OBJECT) * all,
+                         const STACK_OF(X509) * presented, X509 *cert)
 {
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
         if (ca != NULL && has_signed(ca, cert)) return ca;
@@ -52,10 +51,9 @@ static bool is_from_namesake(X509_CRL *list, X509 *cert, X509 *issuer)
 
 /* The newest list that names the certificate decides, because a delta list can release a
  * certificate that its base list has put on hold. */
-static bool is_listed(const X509_STORE *store, X509 *cert, X509 *issuer)
+static bool is_listed(const STACK_OF(X509_OBJECT) * all, X509 *cert, X509 *issuer)
 {
     enum { ABSENT, REVOKED }; /* results of X509_CRL_get0_by_cert; 2 is removeFromCRL */
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
     int64_t newest_s = INT64_MIN;
     bool is_revoked = false;
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
@@ -81,12 +79,12 @@ static bool is_alternative(const X509 *other, const X509 *ca)
 
 static bool is_current(const X509 *cert)
 {
-    return X509_cmp_current_time(X509_get0_notBefore(cert)) < 0 &&
-           X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+    return rk_pem_compare_to_now(X509_get0_notBefore(cert)) < 0 &&
+           rk_pem_compare_to_now(X509_get0_notAfter(cert)) > 0;
 }
 
 struct walk {
-    const X509_STORE *store;
+    STACK_OF(X509_OBJECT) * objects; /* of the store */
     const STACK_OF(X509) * presented;
     int steps_left; /* CAs that sign each other form a cycle */
 };
@@ -95,16 +93,16 @@ static bool is_ca_revoked(struct walk *walk, X509 *ca);
 
 static bool is_path_revoked(struct walk *walk, X509 *ca)
 {
-    if (X509_self_signed(ca, 0) == 1) return is_listed(walk->store, ca, ca);
-    X509 *issuer = find_issuer(walk->store, walk->presented, ca);
-    return is_listed(walk->store, ca, issuer) ||
+    if (X509_self_signed(ca, 0) == 1) return is_listed(walk->objects, ca, ca);
+    X509 *issuer = find_issuer(walk->objects, walk->presented, ca);
+    return is_listed(walk->objects, ca, issuer) ||
            (issuer != NULL && walk->steps_left-- > 0 && is_ca_revoked(walk, issuer));
 }
 
 /* A CA is revoked if one of its certificates is, and no current one is left. */
 static bool is_ca_revoked(struct walk *walk, X509 *ca)
 {
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(walk->store);
+    const STACK_OF(X509_OBJECT) *all = walk->objects;
     bool is_revoked = is_path_revoked(walk, ca);
     if (!is_revoked && is_current(ca)) return false;
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
@@ -118,25 +116,29 @@ static bool is_ca_revoked(struct walk *walk, X509 *ca)
     return is_revoked;
 }
 
-bool rk_pem_is_revoked(const X509_STORE *store, X509 *ca)
+bool rk_pem_is_revoked(X509_STORE *store, X509 *ca)
 {
     (void)ERR_set_mark();
-    bool is_revoked = is_ca_revoked(&(struct walk){store, NULL, STEPS_MAX}, ca);
+    struct walk walk = {rk_pem_objects_new(store), NULL, STEPS_MAX};
+    bool is_revoked = walk.objects == NULL || is_ca_revoked(&walk, ca);
+    rk_pem_objects_free(walk.objects);
     (void)ERR_pop_to_mark();
     return is_revoked;
 }
 
 static bool has_revoked_certificate(const X509_STORE_CTX *verification)
 {
-    const X509_STORE *store = X509_STORE_CTX_get0_store(verification);
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
     int anchor = sk_X509_num(chain) - 1;
     RK_ASSERT(anchor >= 0);
-    struct walk walk = {store, X509_STORE_CTX_get0_untrusted(verification), STEPS_MAX};
     (void)ERR_set_mark();
-    bool is_revoked = is_ca_revoked(&walk, sk_X509_value(chain, anchor));
+    STACK_OF(X509_OBJECT) *all =
+        rk_pem_objects_new(X509_STORE_CTX_get0_store(verification));
+    struct walk walk = {all, X509_STORE_CTX_get0_untrusted(verification), STEPS_MAX};
+    bool is_revoked = all == NULL || is_ca_revoked(&walk, sk_X509_value(chain, anchor));
     for (int i = 0; !is_revoked && i < anchor; i++)
-        is_revoked = is_listed(store, sk_X509_value(chain, i), sk_X509_value(chain, i + 1));
+        is_revoked = is_listed(all, sk_X509_value(chain, i), sk_X509_value(chain, i + 1));
+    rk_pem_objects_free(all);
     (void)ERR_pop_to_mark();
     return is_revoked;
 }

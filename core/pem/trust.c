@@ -150,7 +150,7 @@ static bool expect(SSL *ssl, const char *host, bool is_blind)
         SSL_set_tlsext_host_name(ssl, name) != 1)
         return false;
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return is_blind || SSL_set1_host(ssl, host) == 1;
+    return is_blind || X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host, 0) == 1;
 }
 
 SSL *rk_trust_begin(const struct rk_trust *trust, const char *host)

@@ -162,7 +162,7 @@ bool certs_keep_replaced(const char *folder, const char *name, X509 *cert)
     FILE *file = earlier != NULL ? begin_file(fresh, folder, 0644) : NULL;
     bool is_good = file != NULL && PEM_write_X509(file, cert) == 1;
     for (int i = 0; is_good && i < sk_X509_num(earlier); i++)
-        if (X509_cmp_current_time(X509_get0_notAfter(sk_X509_value(earlier, i))) >= 0)
+        if (rk_pem_compare_to_now(X509_get0_notAfter(sk_X509_value(earlier, i))) >= 0)
             is_good = PEM_write_X509(file, sk_X509_value(earlier, i)) == 1;
     certs_free_all(earlier);
     return file != NULL && finish_file(file, is_good, fresh, path);

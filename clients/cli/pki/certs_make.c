@@ -63,19 +63,22 @@ bool certs_sign(struct certs_pair *pair, const struct certs_wish *wish,
                 const struct certs_pair *issuer)
 {
     X509 *cert = X509_new();
-    X509_NAME *name = cert != NULL ? X509_get_subject_name(cert) : NULL;
+    X509_NAME *name = X509_NAME_new();
     if (issuer == NULL) issuer = pair;
     bool is_good =
-        cert != NULL && X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
+        cert != NULL && name != NULL && X509_set_version(cert, X509_VERSION_3) == 1 &&
+        set_serial(cert) &&
         X509_gmtime_adj(X509_getm_notBefore(cert), -SKEW_SECONDS) != NULL &&
         X509_time_adj_ex(X509_getm_notAfter(cert), (int)wish->days, 0, NULL) != NULL &&
         X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8,
                                    (const unsigned char *)wish->name, -1, -1, 0) == 1 &&
+        X509_set_subject_name(cert, name) == 1 &&
         X509_set_issuer_name(
             cert, issuer == pair ? name : X509_get_subject_name(issuer->cert)) == 1 &&
         X509_set_pubkey(cert, pair->key) == 1 &&
         add_all(cert, wish, issuer == pair ? cert : issuer->cert) &&
         X509_sign(cert, issuer->key, EVP_sha256()) > 0;
+    X509_NAME_free(name);
     if (!is_good) {
         X509_free(cert);
         return false;

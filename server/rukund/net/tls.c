@@ -186,16 +186,16 @@ static void note_chain(struct rk_tls_life *life, SSL_CTX *of, const char *cert_f
 }
 
 /* Whether the CA file has the list's issuer only as an expired or revoked CA. */
-static bool is_of_retired_ca(const X509_STORE *store, const X509_CRL *list)
+static bool is_of_retired_ca(X509_STORE *store, const STACK_OF(X509_OBJECT) * all,
+                             const X509_CRL *list)
 {
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(store);
     bool is_retired = false;
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
         if (ca == NULL ||
             X509_NAME_cmp(X509_get_subject_name(ca), X509_CRL_get_issuer(list)) != 0)
             continue;
-        if (X509_cmp_current_time(X509_get0_notAfter(ca)) > 0 &&
+        if (rk_pem_compare_to_now(X509_get0_notAfter(ca)) > 0 &&
             !rk_pem_is_revoked(store, ca))
             return false;
         is_retired = true;
@@ -213,13 +213,13 @@ static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *file
     note_chain(life, of,
                files->paths[rk_tls_file_for(files, is_peer, RK_TLS_PEER_CERT, RK_TLS_CERT)],
                ca_file);
-    const STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(of));
+    STACK_OF(X509_OBJECT) *all = rk_pem_objects_new(SSL_CTX_get_cert_store(of));
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         const X509_OBJECT *object = sk_X509_OBJECT_value(all, i);
         const X509 *cert = X509_OBJECT_get0_X509(object);
         const X509_CRL *list = X509_OBJECT_get0_X509_CRL(object);
         if (list != NULL && X509_CRL_get0_nextUpdate(list) != NULL &&
-            !is_of_retired_ca(SSL_CTX_get_cert_store(of), list))
+            !is_of_retired_ca(SSL_CTX_get_cert_store(of), all, list))
             note_life(life, files->paths[RK_TLS_CRL], X509_CRL_get0_lastUpdate(list),
                       X509_CRL_get0_nextUpdate(list));
         if (cert != NULL && (last == NULL || rk_pem_seconds(X509_get0_notAfter(cert)) >
@@ -228,6 +228,7 @@ static void note_lives(struct rk_tls_life *life, const struct rk_tls_files *file
     }
     if (last != NULL)
         note_life(life, ca_file, X509_get0_notBefore(last), X509_get0_notAfter(last));
+    rk_pem_objects_free(all);
 }
 
 static bool is_same_file(const struct rk_pem_seen *one, const struct rk_pem_seen *other)

@@ -130,37 +130,39 @@ static bool check_as_client(SSL_CTX *own, const struct rk_tls *tls,
     return false;
 }
 
-static const STACK_OF(X509_OBJECT) * objects_of(const SSL_CTX *context)
+static STACK_OF(X509_OBJECT) * objects_new(const SSL_CTX *context)
 {
-    return X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    return rk_pem_objects_new(SSL_CTX_get_cert_store(context));
 }
 
 /* Without such a list, OpenSSL rejects every certificate of the CA. */
 static bool has_current_list(const SSL_CTX *context, const X509 *ca)
 {
-    const STACK_OF(X509_OBJECT) *all = objects_of(context);
-    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+    STACK_OF(X509_OBJECT) *all = objects_new(context);
+    bool is_found = false;
+    for (int i = 0; !is_found && i < sk_X509_OBJECT_num(all); i++) {
         X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
         const ASN1_TIME *end = list != NULL ? X509_CRL_get0_nextUpdate(list) : NULL;
-        if (list != NULL &&
+        is_found =
+            list != NULL &&
             X509_NAME_cmp(X509_CRL_get_issuer(list), X509_get_subject_name(ca)) == 0 &&
-            (end == NULL || X509_cmp_current_time(end) > 0) &&
-            X509_CRL_verify(list, X509_get0_pubkey(ca)) == 1)
-            return true;
+            (end == NULL || rk_pem_compare_to_now(end) > 0) &&
+            X509_CRL_verify(list, X509_get0_pubkey(ca)) == 1;
     }
-    return false;
+    rk_pem_objects_free(all);
+    return is_found;
 }
 
 /* The lists also decide about certificates from other CAs than the node's own. */
 static bool check_lists(const SSL_CTX *context, const SSL_CTX *previous,
                         const struct rk_tls *tls, char error[RK_TLS_ERROR_MAX])
 {
-    const STACK_OF(X509_OBJECT) *all = objects_of(context);
-    const char *why = NULL;
+    STACK_OF(X509_OBJECT) *all = objects_new(context);
+    const char *why = all == NULL ? "out of memory" : NULL;
     for (int i = 0; why == NULL && i < sk_X509_OBJECT_num(all); i++) {
         const X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(all, i));
         X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
-        if (list != NULL && X509_cmp_current_time(X509_CRL_get0_lastUpdate(list)) >= 0)
+        if (list != NULL && rk_pem_compare_to_now(X509_CRL_get0_lastUpdate(list)) >= 0)
             why = "a revocation list is not valid yet, and takes effect when it is; check "
                   "the clocks of this machine and of the issuer";
         else if (ca != NULL && previous != context && has_current_list(previous, ca) &&
@@ -169,6 +171,7 @@ static bool check_lists(const SSL_CTX *context, const SSL_CTX *previous,
             why = "the revocation list of a trusted CA is missing or has expired, so all "
                   "certificates of that CA would be rejected";
     }
+    rk_pem_objects_free(all);
     if (why != NULL) (void)rk_tls_blame(error, &tls->files, RK_TLS_CRL, why);
     return why == NULL;
 }
@@ -207,7 +210,7 @@ int64_t rk_tls_next_begin(SSL_CTX *const roles[RK_TLS_ROLES])
 {
     int64_t next = INT64_MAX;
     for (int role = 0; role < RK_TLS_ROLES; role++) {
-        const STACK_OF(X509_OBJECT) *all = objects_of(roles[role]);
+        STACK_OF(X509_OBJECT) *all = objects_new(roles[role]);
         STACK_OF(X509) *chain = NULL;
         (void)SSL_CTX_get0_chain_certs(roles[role], &chain);
         note_begin(&next, X509_get0_notBefore(SSL_CTX_get0_certificate(roles[role])));
@@ -219,6 +222,7 @@ int64_t rk_tls_next_begin(SSL_CTX *const roles[RK_TLS_ROLES])
             if (list != NULL) note_begin(&next, X509_CRL_get0_lastUpdate(list));
             if (ca != NULL) note_begin(&next, X509_get0_notBefore(ca));
         }
+        rk_pem_objects_free(all);
     }
     return next;
 }

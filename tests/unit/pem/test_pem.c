@@ -36,11 +36,13 @@ static X509 *sign(int which, int issuer)
     assert_int_equal(ASN1_INTEGER_set(X509_get_serialNumber(cert), which + 1), 1);
     assert_non_null(X509_gmtime_adj(X509_getm_notBefore(cert), -3600));
     assert_non_null(X509_gmtime_adj(X509_getm_notAfter(cert), 86400));
-    X509_NAME *name = X509_get_subject_name(cert);
+    X509_NAME *name = X509_NAME_new();
     assert_int_equal(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8,
                                                 (const unsigned char *)names[which], -1, -1,
                                                 0),
                      1);
+    assert_int_equal(X509_set_subject_name(cert, name), 1);
+    X509_NAME_free(name);
     X509 *by = issuer == which ? cert : made.certs[issuer];
     assert_int_equal(X509_set_issuer_name(cert, X509_get_subject_name(by)), 1);
     assert_int_equal(X509_set_pubkey(cert, made.keys[which]), 1);
@@ -415,6 +417,19 @@ static void add_name(X509_NAME *subject, const char *name, int size)
                      1);
 }
 
+static void test_times_compare_to_now(void **state)
+{
+    (void)state;
+    static const long offsets_s[] = {-2 * 86400L, -3600, 0, 3600, 2 * 86400L};
+    ASN1_TIME *time = ASN1_TIME_new();
+    assert_int_equal(rk_pem_compare_to_now(time), 0);
+    for (size_t i = 0; i < sizeof(offsets_s) / sizeof(offsets_s[0]); i++) {
+        assert_non_null(X509_gmtime_adj(time, offsets_s[i]));
+        assert_int_equal(rk_pem_compare_to_now(time), offsets_s[i] > 0 ? 1 : -1);
+    }
+    ASN1_TIME_free(time);
+}
+
 /* What an authority signs without a look makes nobody somebody else. */
 static void test_common_names(void **state)
 {
@@ -430,10 +445,12 @@ static void test_common_names(void **state)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         X509 *cert = X509_new();
-        X509_NAME *subject = X509_get_subject_name(cert);
+        X509_NAME *subject = X509_NAME_new();
         char name[10] = "before";
         if (cases[i].first != NULL) add_name(subject, cases[i].first, cases[i].size);
         if (cases[i].second != NULL) add_name(subject, cases[i].second, -1);
+        assert_int_equal(X509_set_subject_name(cert, subject), 1);
+        X509_NAME_free(subject);
         rk_pem_common_name(cert, name, sizeof(name));
         assert_string_equal(name, cases[i].wanted);
         X509_free(cert);
@@ -453,6 +470,7 @@ int main(void)
         cmocka_unit_test(test_other_key_and_folder),
         cmocka_unit_test(test_a_path_is_not_expanded),
         cmocka_unit_test(test_common_names),
+        cmocka_unit_test(test_times_compare_to_now),
     };
     return cmocka_run_group_tests(tests, make_all, free_all);
 }

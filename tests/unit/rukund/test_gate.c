@@ -86,11 +86,13 @@ static X509 *certify(EVP_PKEY *key, const char *name, const X509 *issuer, const 
                      long seconds_left)
 {
     X509 *cert = X509_new();
-    X509_NAME *subject = X509_get_subject_name(cert);
+    X509_NAME *subject = X509_NAME_new();
     (void)X509_set_version(cert, X509_VERSION_3);
     (void)X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const uint8_t *)name, -1,
                                      -1, 0);
     (void)X509_set_issuer_name(cert, issuer ? X509_get_subject_name(issuer) : subject);
+    (void)X509_set_subject_name(cert, subject);
+    X509_NAME_free(subject);
     (void)X509_gmtime_adj(X509_getm_notBefore(cert), -7200);
     (void)X509_gmtime_adj(X509_getm_notAfter(cert), seconds_left);
     (void)X509_set_pubkey(cert, key);
