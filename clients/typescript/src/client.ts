@@ -70,6 +70,13 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   return new Client(dispatcher);
 }
 
+// The published declarations must also compile in a project whose libraries lack this symbol.
+declare global {
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
+}
+
 /**
  * A connection to a cluster. Create one per process with {@link connect}, and share it.
  *
@@ -237,5 +244,10 @@ export class Client {
       this.locks.close();
     }
     return this.closed;
+  }
+
+  /** Closes the client at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }

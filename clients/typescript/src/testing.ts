@@ -126,6 +126,11 @@ export class TestNode {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
+  /** Closes the node at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   private async stop(): Promise<void> {
     for (const child of this.children.splice(0)) await kill(child);
   }

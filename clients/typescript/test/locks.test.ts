@@ -23,6 +23,28 @@ describe("locks", () => {
     while ((await client.call("lock.info", { resource })).waiters.length < count) await sleep(2);
   }
 
+  // TypeScript 4.8 cannot compile `await using`, so these tests call what it calls.
+  it("disposing of a lock releases it once", async () => {
+    const lock = await client.lock("disposed");
+    await lock[Symbol.asyncDispose]();
+    assert.deepEqual((await client.call("lock.info", { resource: "disposed" })).holders, []);
+    await lock[Symbol.asyncDispose]();
+  });
+
+  it("disposing of a lock reports its loss", async () => {
+    const lock = await client.lock("revoked before its disposal");
+    await client.call("lock.break", { resource: lock.resource });
+    await assert.rejects(lock[Symbol.asyncDispose](), { code: "lost", outcome: "unknown" });
+  });
+
+  it("disposing of a client releases its locks", async () => {
+    const other = await node.connect();
+    await other.lock("of a disposed client");
+    await other[Symbol.asyncDispose]();
+    await assert.rejects(other.lock("another"), { code: "closed" });
+    await (await client.lock("of a disposed client", { waitMs: 0 })).release();
+  });
+
   /** Runs a program to its natural end, and returns its output. */
   async function run(body: string): Promise<string> {
     const program = `(async () => {

@@ -12,6 +12,28 @@ import { readLeaseMs, readWaitMs, WAIT_OPTIONS, WaitOptions } from "./options";
 /** `jeopardy` means that less than a third of the lease or session TTL remains. */
 export type LockState = "safe" | "jeopardy" | "lost" | "released";
 
+/** @internal The work has started, so it may have had effects. */
+export function lostDuringWork({ message }: RukunError, cause?: unknown): RukunError {
+  return new RukunError("lost", message, { outcome: "unknown", cause });
+}
+
+/** @internal Releases the hold, and rejects if it did not last until now. */
+export function finish(locks: Locks, hold: Hold): Promise<void> | undefined {
+  if (hold.isReleased) return undefined;
+  if (locks.leftMs(hold, now()) === 0) {
+    // The cluster may be unreachable, so the caller does not wait for it.
+    locks.releaseInBackground(hold);
+    return Promise.reject(lostDuringWork(hold.loss ?? hold.error("lost")));
+  }
+  return locks.release(hold, {}).catch((error) => {
+    if (isRukunError(error, "not_owner") || isRukunError(error, "session_expired")) {
+      throw lostDuringWork(hold.error(`lost: ${REVOKED}`));
+    }
+    // The work is done and was protected. The release continues in the background.
+    if (!isRukunError(error) || error.outcome !== "unknown") throw error;
+  });
+}
+
 /**
  * A granted lock. `signal`, `state`, `leftMs` and `check` send no request and read the clock, so
  * they are accurate right after a pause. A pause can also start right after them, so send `fence`
@@ -127,6 +149,14 @@ export class Lock {
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * Ends an `await using` block as `withLock` ends its function: releases the lock unless it is
+   * already released, and rejects with the code `lost` if it was lost meanwhile.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await finish(this.locks, this.hold);
   }
 
   /** What `JSON.stringify` and `console.log` show. */
