@@ -14,7 +14,7 @@ description = {
     license = "Apache-2.0",
 }
 supported_platforms = { "linux" }
-dependencies = { "lua >= 5.1, < 5.5" }
+dependencies = { "lua >= 5.1, < 5.6" }
 external_dependencies = {
     LIBEVENT = { header = "event2/event.h" },
     JANSSON = { header = "jansson.h" },
