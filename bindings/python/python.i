@@ -10,6 +10,13 @@
 #define SWIG_PYTHON_THREAD_END_ALLOW gil_acquire(released_state)
 %}
 
+/* The module also runs in a free-threaded Python. Its variables are atomic or thread-local,
+ * and it borrows only from containers that the SDK has built and no longer changes. This
+ * macro is SWIG's option -nogil, which versions before 4.4 would reject. */
+%begin %{
+#define SWIGPYTHON_NOGIL
+%}
+
 %{
 #include <signal.h>
 #include <stdatomic.h>

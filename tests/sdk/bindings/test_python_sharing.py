@@ -53,8 +53,9 @@ def count(client, name, field="holders"):
 
 
 def in_thread(function, *arguments):
+    """The context is empty, also where threads inherit it, as in free-threaded Python."""
     with ThreadPoolExecutor(1) as pool:
-        return pool.submit(function, *arguments).result()
+        return pool.submit(contextvars.Context().run, function, *arguments).result()
 
 
 def with_aio_client(address, test):
