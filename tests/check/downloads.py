@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from tree import Finding, Tree
 
 PIP, CONDA = "tests/support/pins/pip.txt", "tests/support/pins/conda.txt"
+NEWEST = "tests/deploy/newest/run"  # Its purpose is to find what new releases break.
 REQUIREMENT = re.compile(r"([A-Za-z][\w.-]*)(\[.*\])?\s*([=<>~!;].*)?")
 PIN = re.compile(r"([\w.-]+)==\d[\w.+!]*(; .*)?")
 SHELL_PIP = re.compile(r'^[^#]*\bpip3?"? (?:-\S+ )*(?:install|download) (.*)')
@@ -72,7 +73,8 @@ def check_pins(tree: Tree) -> Iterator[Finding]:
                 if re.sub(r"[-_.]+", "-", found[1]).lower() not in pinned:
                     yield Finding(path, number, f"{found[1]} is not pinned; add it to "
                                                 "tests/support/pins/update, and run that")
-        if re.search(r'micromamba\W+(create|install)', text) and "conda.txt" not in text:
+        if re.search(r'micromamba\W+(create|install)', text) and "conda.txt" not in text \
+                and path != NEWEST:
             yield Finding(path, 1, f"micromamba does not install from {CONDA}")
     for path in tree.select("package.json"):
         package = json.loads(tree.text(path))
