@@ -2,7 +2,7 @@
 #     docker build -f docker/Dockerfile -t rukun .
 #     docker run -p 127.0.0.1:7400:7400 -p 127.0.0.1:7500:7500 rukun --insecure
 # Without access to a registry, create the base image with docker/make-base-image first.
-ARG BASE=debian:bookworm-slim
+ARG BASE=debian:trixie-slim
 
 FROM ${BASE} AS packages
 ENV DEBIAN_FRONTEND=noninteractive \

@@ -1,6 +1,6 @@
 # Debian's Redis, configured for durability: every write is synced before it is acknowledged,
 # and nothing is evicted.
-ARG BASE=debian:bookworm-slim
+ARG BASE=debian:trixie-slim
 FROM ${BASE}
 RUN apt-get update \
     && apt-get install -y --no-install-recommends redis-server redis-tools \

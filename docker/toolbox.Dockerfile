@@ -1,11 +1,11 @@
 # The tutorial's toolbox: the CLI, and the five SDKs with their compilers. compose.yaml builds it.
-ARG BASE=debian:bookworm-slim
+ARG BASE=debian:trixie-slim
 
 FROM ${BASE}
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         cmake curl esbuild gcc golang-go libc6-dev libevent-dev libjansson-dev liblua5.4-dev \
-        libmsgpack-dev libssl-dev libxxhash-dev lua5.4 nano ninja-build node-llhttp \
+        libllhttp-dev libmsgpack-c-dev libssl-dev libxxhash-dev lua5.4 nano ninja-build \
         node-typescript nodejs pkg-config python3 python3-dev swig \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /rukun
