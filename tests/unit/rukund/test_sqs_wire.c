@@ -14,7 +14,7 @@
 static void assert_text(struct rk_buf *text, const char *expected)
 {
     rk_buf_u8(text, 0);
-    assert_string_equal(text->data, expected);
+    assert_string_equal((const char *)text->data, expected);
     rk_buf_fini(text);
 }
 

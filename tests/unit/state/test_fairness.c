@@ -239,7 +239,7 @@ static void test_a_tenant_keeps_its_rate_while_it_has_no_messages(void **state)
 static void test_purge_and_drop_with_many_tenants(void **state)
 {
     static struct rk_message_in messages[RK_BATCH_MAX];
-    static char names[RK_BATCH_MAX][8];
+    static char names[RK_BATCH_MAX][16];
     struct bench *bench = *state;
     configure(bench, "'tenant_in_flight_max':1");
     for (int batch = 0; batch < 6; batch++) {

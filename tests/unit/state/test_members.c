@@ -238,7 +238,7 @@ static void test_bounds(void **state)
         assert_int_equal(change(world, RK_OP_CLUSTER_ADD, name, "d:1"), RK_OK);
     }
     assert_int_equal(change(world, RK_OP_CLUSTER_ADD, "n8", "d:1"), RK_ELIMIT);
-    for (int i = 0; table_of(world).count < RK_MEMBERS_ROWS_MAX; i++) {
+    while (table_of(world).count < RK_MEMBERS_ROWS_MAX) {
         assert_int_equal(change(world, RK_OP_CLUSTER_REMOVE, "n7", NULL), RK_OK);
         if (table_of(world).count < RK_MEMBERS_ROWS_MAX)
             assert_int_equal(change(world, RK_OP_CLUSTER_ADD, "n7", "d:1"), RK_OK);

@@ -257,7 +257,7 @@ static void test_a_snapshot_of_another_backup_is_found(void **state)
     uint8_t *record = snapshot.data + snapshot.size - 60;
     record[0] ^= 1;
     uint32_t chain = 0;
-    for (size_t block = 0, number = 0; block < snapshot.size; number++) {
+    for (size_t block = 0; block < snapshot.size;) {
         struct rk_snapshot_block_head head;
         assert_int_equal(rk_snapshot_head_read(&head, snapshot.data + block), RK_OK);
         rk_snapshot_seal(snapshot.data + block, &head, &chain);
