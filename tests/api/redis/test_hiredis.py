@@ -18,7 +18,7 @@ from harness.redis_server import ROOT
 
 pytestmark = pytest.mark.xdist_group("one build")
 
-PACKAGE = "hiredis==3.4.2"  # holds hiredis 1.4.0
+PACKAGE = "hiredis==3.5.0"  # holds hiredis 1.5.0
 PROGRAMS = ["test_redis_reply", "test_redis_redis", "test_redis_links", "test_redis_calls"]
 PARTS = ["alloc", "async", "hiredis", "net", "read", "sds", "sockcompat"]
 

@@ -13,7 +13,7 @@ from harness.rukun_cluster import Cluster
 
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
             "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0", "opentelemetry-sdk",
-            "flask==3.1.3", "fastapi==0.168.3", "httpx==0.28.1", "flask-caching", "flask-limiter",
+            "flask==3.1.3", "fastapi==0.172.0", "httpx==0.28.1", "flask-caching", "flask-limiter",
             "flask-session", "slowapi", "gunicorn",
             *(f"{name}=={version}" for name, version in VERSIONS.items())]
 

@@ -22,7 +22,7 @@ def django_6(tmp_path_factory):
     for python in filter(None, map(shutil.which, candidates)):
         environment = tmp_path_factory.mktemp("django-6")
         if subprocess.run([python, "-m", "venv", environment]).returncode == 0:
-            subprocess.run([environment / "bin/pip", "-q", "install", "django~=6.0.0"], check=True)
+            subprocess.run([environment / "bin/pip", "-q", "install", "django~=6.1.0"], check=True)
             return environment / "bin/python"
     pytest.skip("no Python 3.12 or later; set RUKUN_DJANGO_6_PYTHON")
 

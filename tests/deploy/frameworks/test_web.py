@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 def python(tmp_path_factory):
     folder = tmp_path_factory.mktemp("web")
     subprocess.run(["/usr/bin/python3", "-m", "venv", folder], check=True)
-    subprocess.run([folder / "bin/pip", "-q", "install", "flask==3.1.3", "fastapi==0.168.3",
+    subprocess.run([folder / "bin/pip", "-q", "install", "flask==3.1.3", "fastapi==0.172.0",
                     "httpx==0.28.1"], check=True)
     return folder / "bin/python"
 

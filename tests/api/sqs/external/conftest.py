@@ -8,7 +8,7 @@ import pytest
 
 from harness.rukun_cluster import BUILD
 
-SOURCES = {"moto": "5.2.5", "kombu": "5.7.0"}
+SOURCES = {"moto": "5.2.7", "kombu": "5.7.0"}
 PACKAGES = ["pytest", "pytest-rerunfailures", "freezegun", "boto3", "pycurl", "celery==5.7.0",
             "django==5.2.20", "django-tasks==0.12.0",
             *(f"{name}=={version}" for name, version in SOURCES.items())]
