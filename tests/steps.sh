@@ -25,12 +25,13 @@ steps() {
     cat <<EOT
 build                 default -   400 1800
 check                 full    cpu 600 3000
-unit/gcc              default cpu 250 1800
+unit/gcc              default cpu 204 1800
 unit/asan             full    cpu 1300 3600
-model                 default cpu 200 1800
-tour/api              default api 100 900
-tour/sdk              default sdk 100 900
-smoke                 default api 50  600
+model/quick           default cpu 128 1800
+model/seeds           full    cpu 120 1800
+tour/api              default api 122 1200
+tour/sdk              default sdk 92  1200
+smoke                 default api 4   600
 api                   full    api 550 2400
 sdk                   full    sdk 350 2400
 compat/latest         full    sdk 200 1200
@@ -174,7 +175,7 @@ step_check() {
     variant 'tests of the tools' run_pytest tests/check --ignore tests/check/docs
 }
 
-not_unit='long|bench|fuzz|sim|generative|twin|traces'
+not_unit='long|bench|fuzz|sim|generative|twin|more_seeds|traces'
 step_unit_gcc() { run_ctest "$build" -LE "$not_unit"; }
 
 # The fuzzer's build has ASan and UBSan, and shows clang's warnings.
@@ -188,7 +189,8 @@ step_unit_asan() {
     run_ctest "$clang" -LE "$not_unit|heavy"
 }
 
-step_model() { run_ctest "$build" -L 'sim|generative|twin'; }
+step_model_quick() { run_ctest "$build" -L 'sim|generative|twin'; }
+step_model_seeds() { run_ctest "$build" -L more_seeds; }
 
 check_tour() {
     PYTHONPATH=$root/tests/support "$python" -B tests/check/tour.py "$RUKUN_TEST_TOUR" "$1"
@@ -196,7 +198,7 @@ check_tour() {
 
 # run_tour api|sdk FILE ...
 run_tour() {
-    local engine workers=$fewer_workers
+    local engine workers=$(((workers + 1) / 2))
     local -x RUKUN_TEST_TOUR=$reports/operations-$$.txt
     for engine in embedded redis; do
         run_on "$engine" "${@:2}" -m gate
