@@ -57,8 +57,10 @@ def commands(tree: Tree) -> Iterator[list[str]]:
     setups = [path for path in sources if os.path.basename(path) == "setup.py"]
     # The SDK generator expects none for PyYAML, and its script is named like the Helm chart's.
     generator = [path for path in sources if path.startswith("clients/generator/")]
-    others = [path for path in sources if path not in setups + generator]
-    apart = [paths for paths in (generator, *([path] for path in setups)) if paths]
+    # To mypy, every script without an ending is named like the bundler's __main__.py.
+    bundler = [path for path in sources if path.startswith("server/redis/bundler/")]
+    others = [path for path in sources if path not in setups + generator + bundler]
+    apart = [paths for paths in (generator, bundler, *([path] for path in setups)) if paths]
     for group in (others, *(["--no-site-packages", *paths] for paths in apart)):
         if group:
             yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",

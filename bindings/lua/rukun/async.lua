@@ -114,7 +114,9 @@ local function take(self, number, ...)
     local is_awaited = task ~= nil and task.number == number
     if is_awaited then task.number = nil end
     hooks.report_calls()
-    if is_awaited and coroutine.status(task.coroutine) == "suspended" then resume(task, task, ...) end
+    if is_awaited and coroutine.status(task.coroutine) == "suspended" then
+        resume(task, task, ...)
+    end
     return true
 end
 

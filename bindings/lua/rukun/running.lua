@@ -14,7 +14,9 @@ local resumed
 local PROBE = {}
 
 local function after_resume(task, outer, ok, ...)
-    if ok and ... == PROBE then return after_resume(task, outer, coroutine.resume(task.coroutine)) end
+    if ok and ... == PROBE then
+        return after_resume(task, outer, coroutine.resume(task.coroutine))
+    end
     resumed = outer
     return ok, ...
 end

@@ -69,6 +69,10 @@ const char *rk_setting_nearest(const char *name)
         if (related == NULL &&
             (has_one_more_word(name, candidate) || has_one_more_word(candidate, name)))
             related = candidate;
+        /* tls-clients is nearer to tls-client-auth than to tls. */
+        if (related != NULL && strlen(related) + 1 < strlen(name) &&
+            strncmp(name, candidate, strlen(name) - 1) == 0)
+            related = candidate;
     }
     return nearest != NULL ? nearest : related;
 }

@@ -75,7 +75,8 @@ def test_aliases(shell):
     "snapshot restore f --data-dir d", "certs list --folder d"])
 def test_a_removed_name_is_rejected_and_has_an_upgrade_step(line):
     assert "rukun: unknown " in run("rukun", *line.split(), code=64)
-    name = next((word for word in line.split() if word.startswith("--")), " ".join(line.split()[:2]))
+    name = next((word for word in line.split() if word.startswith("--")),
+                " ".join(line.split()[:2]))
     assert f"`{name}`" in pathlib.Path(ROOT, "CHANGELOG.md").read_text()
 
 

@@ -235,7 +235,7 @@ def test_a_word_can_be_typed_with_a_hyphen(shell):
     ("queue subscribe a b --filter {} --header a=b", "not both"),
     ("queue ack a b --publish t=1", "exactly one delivery ID"),
     ("schedule set s t", "either --cron"),
-    ("schedule set s t --every 1h --overlap skip", "has no option --overlap"),
+    ("schedule set s t --every 1h --overlap skip", "unknown option --overlap"),
     ("schedule set s t --every 0", "longer than 0"),
     ("limit take l", "needs --rate"),
     ("quota set p/", "needs --size-max"),

@@ -268,7 +268,7 @@ def test_packed_messages_go_to_a_backup_in_publish_order(redis, tmp_path):
 
     with on_redis(redis, tmp_path / "old", size=1) as old:
         old.wait_ready()
-        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "12", what="format 12")
+        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "13", what="format 13")
         for first in range(0, 900, 100):
             ok(old["n1"], "/queue/publish", topic="t", messages=[
                 {"data": "x" * 5000 if i % 77 == 0 else i, "priority": i % 3, "ttl_ms": HOUR}
@@ -291,7 +291,7 @@ def test_the_items_of_tables_go_to_a_backup(redis, tmp_path):
     messages = [{"data": 1, "publish_id": name} for name in names]
     with on_redis(redis, tmp_path / "old", size=1) as old:
         node = old.wait_ready()["n1"]
-        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "12", what="format 12")
+        wait_until(lambda: redis("HGET", "m:rukun:meta", "format") == "13", what="format 13")
         ok(node, "/queue/subscribe", topic="source", to="t")
         ok(node, "/queue/publish", topic="source", data=1)
         for half in messages[::2], messages[1::2]:

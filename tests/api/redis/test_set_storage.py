@@ -19,7 +19,7 @@ MANY = 2500  # more than two steps of a task
 
 @pytest.fixture
 def sets(call: Bounded) -> Bounded:  # noqa: F811
-    wait_until(lambda: call.redis("HGET", "rukun:meta", "format") == "12")
+    wait_until(lambda: call.redis("HGET", "rukun:meta", "format") == "13")
     return call
 
 

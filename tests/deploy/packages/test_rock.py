@@ -47,7 +47,8 @@ def test_it_builds_and_works(cluster, tmp_path, version, programs):
         assert (done.stdout, done.returncode) == ("done\n", 0), program + done.stderr
         for seed in range(8):
             subprocess.run([program, ROOT / "tests/sdk/bindings/generated_tasks.lua",
-                            cluster.nodes[0].rpc, str(seed)], env=environment, timeout=120, check=True)
+                            cluster.nodes[0].rpc, str(seed)],
+                           env=environment, timeout=120, check=True)
     paths = {"LUA_PATH": f"{share}/?.lua", "LUA_CPATH": f"{lib}/?.so"}
     for program in programs:
         Installation.local(cluster.nodes[0], tmp_path, **paths).check_lua(program, tmp_path)

@@ -19,7 +19,7 @@ def world() -> Iterator[tuple[Cluster, Nodes]]:
             start_nodes(redis.url(), 2) as nodes:
         nodes.wait_ready()
         meta = redis.owner(redis.slot("rukun:meta"))
-        wait_until(lambda: meta("HGET", "rukun:meta", "format") == "12")
+        wait_until(lambda: meta("HGET", "rukun:meta", "format") == "13")
         for node in nodes:
             def knows_format(at: str = node.name) -> bool:
                 call(nodes[at], "queue.publish", topic="probe", data=1)

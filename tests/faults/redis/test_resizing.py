@@ -232,7 +232,7 @@ def test_a_full_rebalance_from_three_masters_to_four(stack, tmp_path):
     busy = min(topics, key=redis.slot)  # each master gives its first slots away
     rpc = stack.enter_context(nodes.wait_ready()["n1"].connect())
     meta = redis.owner(redis.slot("rukun:meta"))
-    wait_until(lambda: meta("HGET", "rukun:meta", "format") == "12")
+    wait_until(lambda: meta("HGET", "rukun:meta", "format") == "13")
     rpc.call("queue.configure", topic=busy, keep_ms=3600000, dedup_ms=3600000)
     for batch in range(20):
         messages = [{"data": 0, "publish_id": f"{batch}.{n}"} for n in range(1000)]

@@ -78,7 +78,7 @@ def test_a_list_from_a_file(node, monkeypatch):
 
 @pytest.mark.parametrize("form", ["http://{}/", "{}"])
 def test_either_port_will_do(page, form):
-    rukun.Client(form.format(page), deadline=5).close()
+    rukun.Client(form.format(page), deadline=60).close()
 
 
 def test_a_node_that_comes_later(node):

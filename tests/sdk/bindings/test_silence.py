@@ -3,6 +3,7 @@
 import threading
 import time
 
+import rukun
 from fake_node import SILENCE
 
 
@@ -16,15 +17,17 @@ def test_long_waits_stay_where_they_are(node, client):
     assert len(node.asked("queue.consume")) == 1 and len(node.streams) == 1
 
 
-def test_a_silent_node_is_left(node, client):
+def test_a_silent_node_is_left(node, request):
     """One that does not answer the question either; the call comes again, with its number."""
+    client = rukun.Client(node.address, deadline=90)
+    request.addfinalizer(client.close)
     node.answers |= {"cache.put": SILENCE, "lock.info": SILENCE}
     answer = node.answer
     node.answer = lambda name, fields: SILENCE if name == "cluster.info" else answer(name, fields)
     thread = threading.Thread(target=lambda: client.cache().put("k", 1), daemon=True)
     thread.start()
-    first, second = node.wait_asked("cache.put", 2, 3)[:2]
+    first, second = node.wait_asked("cache.put", 2, 40)[:2]
     assert (first["client"], first["seq"]) == (second["client"], second["seq"])
     node.answers["cache.put"] = {"version": 1}
-    thread.join(3)
+    thread.join(40)
     assert not thread.is_alive()

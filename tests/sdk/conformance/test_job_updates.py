@@ -66,7 +66,8 @@ def test_only_a_new_revision_is_an_update(sdk):
 
     def respond(held):
         revision = left.pop(0)
-        held.respond(status | {"revision": revision} | ({"state": "dead"} if revision == "b" else {}))
+        ending = {"state": "dead"} if revision == "b" else {}
+        held.respond(status | {"revision": revision} | ending)
     proxy.script("queue.job", Intercept(respond))
     updates = sdk.connect(proxy).start("queue.updates", topic=topic, message_id=message)
     sees(updates, "ready", 0)

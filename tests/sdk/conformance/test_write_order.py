@@ -18,7 +18,8 @@ LARGE = "x" * 70_000
 
 
 def start(sdk: Sdk, client: Client, op: str, **fields: Any) -> Command:
-    return client.start(op, **fields, **({"is_started": True} if sdk.has("start_functions") else {}))
+    started = {"is_started": True} if sdk.has("start_functions") else {}
+    return client.start(op, **fields, **started)
 
 
 def stored(sdk: Sdk, topic: str) -> list[Fields]:

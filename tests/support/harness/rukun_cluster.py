@@ -371,7 +371,7 @@ class Cluster:
         if state.status != 200:  # It needs a token.
             return True
         leaders = [group["leader"] for group in state["groups"]]
-        if "spread" in self.flags:
+        if "spread" in self.flags or any("spread" in node.extra for node in self.nodes):
             return all(name == self.nodes[i % len(self.nodes)].name
                        for i, name in enumerate(leaders))
         return len(set(leaders)) == 1

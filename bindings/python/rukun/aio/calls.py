@@ -151,7 +151,8 @@ class Calls:
             ended.late.pop(number, None)
             raise
 
-    async def run_all(self, calls: Iterable[tuple[Callable[..., int], tuple[Any, ...]]]) -> list[Any]:
+    async def run_all(self,
+                      calls: Iterable[tuple[Callable[..., int], tuple[Any, ...]]]) -> list[Any]:
         """Runs calls that get nothing to give back, and returns their results or exceptions. All
         start before another task runs, so that its writes come after them."""
         loop = asyncio.get_running_loop()
