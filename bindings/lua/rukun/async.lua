@@ -94,17 +94,17 @@ local function receive(task, sender, ...)
     return receive(task, coroutine.yield())
 end
 
--- For rukun.calls: starts a call, and returns its results.
-function Task:await(retry, start, ...)
+-- For rukun.calls: starts a call of the task, and returns its results.
+function Loop:await(task, retry, start, ...)
     local arguments = versions.pack(...)
-    arguments[arguments.n + 1] = completions_of(self.loop)
-    self:cancel() -- a debug hook may have raised between the start of a call and its yield
-    self.number = nil
+    arguments[arguments.n + 1] = completions_of(self)
+    task:cancel() -- a debug hook may have raised between the start of a call and its yield
+    task.number = nil
     local number, message, code, details =
         calls.with_retry(retry, start, versions.unpack(arguments, 1, arguments.n + 1))
     if not number then return nil, message, code, details end
-    self.loop.waiting[number], self.number = self, number
-    return receive(self, coroutine.yield())
+    self.waiting[number], task.number = task, number
+    return receive(task, coroutine.yield())
 end
 
 local function take(self, number, ...)

@@ -5,8 +5,10 @@ const [sdk, endpoints, name, work, count] = process.argv.slice(2);
 
 async function main() {
   const client = await require(sdk).connect({ endpoints, deadlineMs: 120000 });
-  const [queue, cache, data] = [client.queue(name), client.cache(name), { device: 7, celsius: 21.5 }];
-  const write = () => work === "group" ? queue.publish(data, { group: "device-7" }) : cache.put("k", data);
+  const [queue, cache] = [client.queue(name), client.cache(name)];
+  const data = { device: 7, celsius: 21.5 };
+  const write = () =>
+    work === "group" ? queue.publish(data, { group: "device-7" }) : cache.put("k", data);
   await write();
   const began = performance.now();
   await Promise.all(Array.from({ length: Number(count) }, write));
