@@ -24,8 +24,8 @@ rk_machine_code_only(rukun_archive)
 if(NOT APPLE)
     set(archive $<TARGET_FILE:rukun_archive>)
     add_custom_command(TARGET rukun_archive POST_BUILD
-        COMMAND ${CMAKE_LINKER} -r --force-group-allocation --whole-archive ${archive} -o rukun.o
-        COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=rukun_* rukun.o
+        COMMAND ${CMAKE_LINKER} -r --whole-archive ${archive} -o rukun.o
+        COMMAND ${CMAKE_OBJCOPY} -R .group --wildcard --keep-global-symbol=rukun_* rukun.o
         COMMAND ${CMAKE_COMMAND} -E rm ${archive}
         COMMAND ${CMAKE_AR} rcsD ${archive} rukun.o
         COMMAND ${CMAKE_COMMAND} -E rm rukun.o
