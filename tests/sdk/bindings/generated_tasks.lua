@@ -93,6 +93,7 @@ local blocking_contexts = {
     function(run) coroutine.wrap(run)() end,
     function(run) tostring(setmetatable({}, { __tostring = function() run() return "" end })) end,
 }
+if rawget(_G, "jit") then table.remove(blocking_contexts) end -- LuaJIT can yield in __tostring
 
 -- on_lost runs at the end of some call of any task.
 local function lose_lock(name)
