@@ -169,6 +169,18 @@ def test_waiting_publishes_share_a_request_and_keep_their_results(sdk: Sdk) -> N
     assert len(backlog.proxy.exchanges("queue.publish")) == 2
 
 
+def test_a_batch_keeps_the_fence_of_its_members(sdk: Sdk) -> None:
+    backlog = Backlog(sdk, "queue.publish")
+    current = [backlog.write(value, fence=9) for value in (1, 2)]
+    stale = [backlog.write(value, fence=8) for value in (3, 4)]
+    backlog.release()
+    assert all(command.result() for command in current)
+    assert [command.error().code for command in stale] == ["stale_fence"] * 2
+    assert backlog.published() == [0, 1, 2]
+    assert [it.request["fence"] for it in backlog.proxy.exchanges("queue.publish")
+            if len(it.request.get("messages", ())) == 2] == [9, 8]
+
+
 def test_the_last_waiting_put_absorbs_the_others(sdk: Sdk) -> None:
     backlog = Backlog(sdk, "cache.put")
     commands = [backlog.write(value) for value in (1, 2, 3)]

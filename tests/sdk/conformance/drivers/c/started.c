@@ -18,6 +18,7 @@ static rukun_status start_publish(struct command *command)
     rukun_publish_opts_init(&opts);
     opts.group = text_of(command, "group");
     opts.publish_id = text_of(command, "publish_id");
+    opts.fence = number_of(command, "fence", 0);
     opts.unique = text_of(command, "unique");
     const rukun_message data = message_of(field_of(command, "data"));
     return rukun_queue_publish_detailed_start(&command->pending, command->client,
