@@ -39,7 +39,7 @@ rk_library(rk_state
         jobsets/keys.c jobsets/owners.c jobsets/requests.c jobsets/retention.c jobsets/transfer.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
         caches/caches_index.c caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
-        caches/caches_relocate.c caches/caches_write.c caches/floors.c
+        caches/caches_relocate.c caches/caches_write.c caches/floors.c caches/removals.c
         caches/caches_samples.c caches/prefix_floors.c caches/caches_tags.c caches/tag_floors.c
         locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c

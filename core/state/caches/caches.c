@@ -43,7 +43,8 @@ uint32_t rk_cache_key_hash(struct rk_slice cache, struct rk_slice key)
 void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache)
 {
     size_t bytes = RK_CACHE_BYTES + cache->name_size + cache->prefix_floors.size +
-                   cache->tag_floors.count * sizeof(struct rk_tag_floor);
+                   cache->tag_floors.count * sizeof(struct rk_tag_floor) +
+                   rk_removals_tag_bytes(cache);
     if (cache->floors.is_used) bytes += RK_FLOORS * 8; /* as all versions count them */
     if (cache->ghosts != NULL) bytes += RK_CACHE_GHOSTS * 8;
     rk_object_count(machine, &cache->object, (uint32_t)bytes);
@@ -139,13 +140,23 @@ uint64_t rk_cache_floor(const struct rk_cache *cache, struct rk_slice key)
     return floor > cache->floor_all ? floor : cache->floor_all;
 }
 
-enum rk_status rk_cache_raise_floor(struct rk_machine *machine, struct rk_cache *cache,
+enum rk_status rk_cache_raise_floor(struct rk_machine *machine,
+                                    const struct rk_apply *apply, struct rk_cache *cache,
                                     struct rk_slice key, uint64_t index)
 {
+    if (machine->version >= RK_COMPOSITION_VERSION)
+        return rk_removals_add(machine, apply, cache, RK_REMOVED_KEY, key, index);
     bool was_used = cache->floors.is_used;
     enum rk_status status = rk_floors_raise(&cache->floors, floor_place(key), index);
     if (!was_used && status == RK_OK) rk_cache_count(machine, cache);
     return status;
+}
+
+void rk_cache_forget_tags(struct rk_cache *cache)
+{
+    rk_tag_floors_fini(&cache->tag_floors);
+    rk_floors_fini(&cache->hashed_tags);
+    cache->invalidation_count = 0;
 }
 
 void rk_cache_tell(struct rk_apply *apply, const struct rk_cache *cache,
@@ -181,7 +192,7 @@ static enum rk_status remove_entry(struct rk_machine *machine, struct rk_apply *
     struct rk_cache *cache = entry->cache;
     enum rk_status status = rk_object_touch(machine, &entry->object);
     if (status == RK_OK && needs_floor)
-        status = rk_cache_raise_floor(machine, cache, rk_entry_key(entry),
+        status = rk_cache_raise_floor(machine, apply, cache, rk_entry_key(entry),
                                       rk_entry_floor(entry));
     if (status == RK_OK && !rk_list_is_empty(&cache->sweeps))
         status = rk_cache_sweeps_count(machine, cache, entry, apply->now);

@@ -1,11 +1,10 @@
 /* caches.h - inside core/state: caches (namespaces), their entries, and what they evict.
  *
  * A version is the group index of the write: it never goes back, also not over a delete.
- * What a fill token must not overwrite after the entry is gone is kept as floors: the
- * highest version that was removed, for each of a fixed number of key hashes. Eviction is
- * part of apply and uses replicated counters only: S3-FIFO (Yang et al., SOSP 2023) or LRU.
- * A cache with the policy "none" rejects writes at its limit instead. Counters have
- * a queue of their own, from which only a cache with a chosen policy evicts.
+ * removals.h remembers what a fill token must not overwrite after the entry is gone.
+ * Eviction is part of apply and uses replicated counters only: S3-FIFO (Yang et al., SOSP
+ * 2023) or LRU. A cache with the policy "none" rejects writes at its limit instead.
+ * Counters have a queue of their own, from which only a cache with a chosen policy evicts.
  */
 #ifndef RK_STATE_CACHES_H
 #define RK_STATE_CACHES_H
@@ -14,6 +13,7 @@
 #include "state/fences/fences.h"
 #include "state/caches/floors.h"
 #include "state/caches/prefix_floors.h"
+#include "state/caches/removals.h"
 #include "state/caches/tag_floors.h"
 #include "state/kernel/names.h"
 #include "state/kernel/object.h"
@@ -77,7 +77,11 @@ struct rk_cache {
     struct rk_ghost *ghosts; /* RK_CACHE_GHOSTS, or NULL */
     struct rk_floors floors;
     struct rk_prefix_floors prefix_floors;
-    struct rk_tag_floors tag_floors;
+    struct rk_tag_floors tag_floors; /* until RK_COMPOSITION_VERSION */
+    /* Since then; see removals.h. */
+    struct rk_floors hashed_tags;
+    uint64_t removal_floor;      /* the highest that it has added to the table */
+    uint32_t invalidation_count; /* of tags; it stops above RK_FLOORS_FEW */
 
     /* Derived. */
     struct rk_map entries;
@@ -146,7 +150,8 @@ struct rk_caches {
     struct rk_names names;
     uint64_t hits, misses; /* of caches that are gone; of this node only */
     struct rk_map by_name;
-    struct rk_list sampled; /* caches with samples, longest waiting first */
+    struct rk_removals *removals; /* NULL: there are none */
+    struct rk_list sampled;       /* caches with samples, longest waiting first */
     struct rk_ranks by_size;
     struct rk_cache_stats totals; /* without the changed caches, see caches_stats.c */
     uint64_t evictable_bytes;     /* likewise */
@@ -220,12 +225,15 @@ RK_MUST_CHECK enum rk_status rk_entry_invalidate(struct rk_machine *machine,
                                                  struct rk_entry *entry, uint64_t version);
 /* Logical bytes of the cache itself, as it is now. */
 void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache);
-/* The lowest index of a fill token that may still put the key. */
+/* The lowest index of a fill token that may still put the key, apart from removals.h. */
 uint64_t rk_cache_floor(const struct rk_cache *cache, struct rk_slice key);
 /* No token from below index may put the key any more. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_cache_raise_floor(struct rk_machine *machine,
+                                                  const struct rk_apply *apply,
                                                   struct rk_cache *cache,
                                                   struct rk_slice key, uint64_t index);
+/* Frees what it remembers of invalidated tags, once floor_all covers that. */
+void rk_cache_forget_tags(struct rk_cache *cache);
 /* Tells near caches to drop what they have up to version; an empty key means all. */
 void rk_cache_tell(struct rk_apply *apply, const struct rk_cache *cache,
                    struct rk_slice key, uint64_t version);

@@ -12,7 +12,7 @@ static uint64_t activity_of(const struct rk_cache *cache)
 {
     return 1 + cache->order + cache->evicted + cache->expired + cache->floor_all +
            rk_prefix_floors_highest(&cache->prefix_floors) +
-           rk_tag_floors_highest(&cache->tag_floors);
+           rk_tag_floors_highest(&cache->tag_floors) + cache->removal_floor;
 }
 
 static bool is_configured(const struct rk_cache *cache)
@@ -118,6 +118,7 @@ static uint64_t floor_of(const struct rk_cache *cache)
     if (floor < prefix_floor) floor = prefix_floor;
     uint64_t tag_floor = rk_tag_floors_highest(&cache->tag_floors);
     if (floor < tag_floor) floor = tag_floor;
+    if (floor < cache->removal_floor) floor = cache->removal_floor;
     return floor > cache->floor_all ? floor : cache->floor_all;
 }
 
@@ -146,7 +147,7 @@ static enum rk_status cache_remove(struct rk_machine *machine, struct rk_apply *
     rk_map_remove(&machine->caches->by_name, &cache->node);
     rk_object_leave(machine, &cache->object);
     rk_cache_free(&cache->object);
-    return RK_OK;
+    return machine->caches->by_name.count == 0 ? rk_removals_clear(machine) : RK_OK;
 }
 
 enum rk_status rk_cache_due(struct rk_machine *machine, struct rk_apply *apply,
@@ -186,7 +187,7 @@ static void renew(struct rk_machine *machine, struct rk_cache *cache, uint64_t f
     cache->floor_all = floor;
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
-    rk_tag_floors_fini(&cache->tag_floors);
+    rk_cache_forget_tags(cache);
     rk_free(cache->ghosts);
     cache->ghosts = NULL;
     cache->evictions = 0;

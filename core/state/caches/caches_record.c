@@ -6,14 +6,14 @@
 
 enum { CHOSEN_POLICY = 0x80 }; /* a flag beside the policy, since machine version 24 */
 
-static void floors_encode(struct rk_buf *out, const struct rk_cache *cache)
+static void floors_encode(struct rk_buf *out, const struct rk_floors *floors)
 {
-    rk_buf_u8(out, cache->floors.is_used);
-    for (uint32_t i = 0; cache->floors.is_used && i < RK_FLOORS; i++)
-        rk_buf_varint(out, rk_floors_at(&cache->floors, i));
+    rk_buf_u8(out, floors->is_used);
+    for (uint32_t i = 0; floors->is_used && i < RK_FLOORS; i++)
+        rk_buf_varint(out, rk_floors_at(floors, i));
 }
 
-static enum rk_status floors_decode(struct rk_reader *body, struct rk_cache *cache)
+static enum rk_status floors_decode(struct rk_reader *body, struct rk_floors *floors)
 {
     uint8_t is_there = rk_read_u8(body);
     if (is_there > 1) return RK_EPROTO;
@@ -21,10 +21,32 @@ static enum rk_status floors_decode(struct rk_reader *body, struct rk_cache *cac
     enum rk_status status = RK_OK;
     for (uint32_t i = 0; status == RK_OK && i < RK_FLOORS; i++) {
         uint64_t index = rk_read_varint(body);
-        if (index != 0) status = rk_floors_raise(&cache->floors, i, index);
+        if (index != 0) status = rk_floors_raise(floors, i, index);
     }
-    cache->floors.is_used = true;
+    floors->is_used = true;
     return status;
+}
+
+/* The table of machine version 25, which may be empty, and the fields of version 26. */
+static void tags_encode(struct rk_buf *out, const struct rk_cache *cache)
+{
+    rk_tag_floors_encode(out, &cache->tag_floors);
+    if (cache->removal_floor == 0) return;
+    rk_buf_varint(out, cache->removal_floor);
+    rk_buf_u8(out, (uint8_t)cache->invalidation_count);
+    floors_encode(out, &cache->hashed_tags);
+}
+
+static enum rk_status tags_decode(struct rk_reader *body, struct rk_cache *cache)
+{
+    enum rk_status status = rk_tag_floors_decode(&cache->tag_floors, body);
+    if (status != RK_OK) return status;
+    if (rk_reader_left(body) == 0) return cache->tag_floors.count != 0 ? RK_OK : RK_EPROTO;
+    cache->removal_floor = rk_read_varint(body);
+    cache->invalidation_count = rk_read_u8(body);
+    if (cache->removal_floor == 0 || cache->invalidation_count > RK_FLOORS_FEW + 1)
+        return RK_EPROTO;
+    return floors_decode(body, &cache->hashed_tags);
 }
 
 static void ghosts_encode(struct rk_buf *out, const struct rk_cache *cache)
@@ -73,18 +95,19 @@ static void cache_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, cache->expired);
     rk_buf_u32(out, cache->evictions);
     rk_buf_varint(out, cache->floor_all);
-    floors_encode(out, cache);
+    floors_encode(out, &cache->floors);
     ghosts_encode(out, cache);
     /* The record ends with the last of these fields that is in use. */
     const struct rk_prefix_floors *prefixes = &cache->prefix_floors;
-    bool has_index = cache->indexing != RK_INDEXING_NONE || cache->tag_floors.count != 0;
+    bool has_tags = cache->tag_floors.count != 0 || cache->removal_floor != 0;
+    bool has_index = cache->indexing != RK_INDEXING_NONE || has_tags;
     bool has_prefixes = prefixes->size != 0 || has_index;
     bool has_purged = cache->purged_order != 0 || has_prefixes;
     if (cache->mark != 0 || has_purged) rk_buf_varint(out, cache->mark);
     if (has_purged) rk_buf_varint(out, cache->purged_order);
     if (has_prefixes) rk_buf_blob(out, rk_slice_of(prefixes->records, prefixes->size));
     if (has_index) rk_buf_u8(out, cache->indexing);
-    if (cache->tag_floors.count != 0) rk_tag_floors_encode(out, &cache->tag_floors);
+    if (has_tags) tags_encode(out, cache);
 }
 
 static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -106,7 +129,7 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     cache->expired = rk_read_varint(body);
     cache->evictions = rk_read_u32(body);
     cache->floor_all = rk_read_varint(body);
-    status = floors_decode(body, cache);
+    status = floors_decode(body, &cache->floors);
     if (status == RK_OK) status = ghosts_decode(body, cache);
     bool has_mark = rk_reader_left(body) != 0; /* since machine version 2 */
     if (has_mark) cache->mark = rk_read_varint(body);
@@ -117,8 +140,7 @@ static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader
     bool has_index = rk_reader_left(body) != 0; /* since machine version 21 */
     if (has_index) cache->indexing = rk_read_u8(body);
     bool has_tags = rk_reader_left(body) != 0; /* since machine version 25 */
-    if (status == RK_OK && has_tags)
-        status = rk_tag_floors_decode(&cache->tag_floors, body);
+    if (status == RK_OK && has_tags) status = tags_decode(body, cache);
     if (status == RK_OK && has_prefixes && (prefixes.size != 0 || !has_index))
         status = rk_prefix_floors_restore(&cache->prefix_floors, prefixes);
     if (status == RK_OK) status = rk_reader_check(body, true);
@@ -142,7 +164,7 @@ void rk_cache_free(struct rk_object *object)
     rk_cache_index_release(cache, UINT64_MAX);
     rk_floors_fini(&cache->floors);
     rk_prefix_floors_fini(&cache->prefix_floors);
-    rk_tag_floors_fini(&cache->tag_floors);
+    rk_cache_forget_tags(cache);
     rk_map_fini(&cache->tags);
     rk_array_fini(&cache->samples);
     rk_free(cache->ghosts);

@@ -21,6 +21,7 @@ void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object)
     struct rk_cache *from = RK_CONTAINER(object, struct rk_cache, object);
     from->entries.slots = rk_relocate_bytes(move, from->entries.slots);
     from->floors.few = rk_relocate_bytes(move, from->floors.few);
+    from->hashed_tags.few = rk_relocate_bytes(move, from->hashed_tags.few);
     from->prefix_floors.records = rk_relocate_bytes(move, from->prefix_floors.records);
     if (from->entries.count > RK_RELOCATE_REFERRERS_MAX ||
         !rk_list_is_empty(&from->sweeps) || from->tag_count != 0)

@@ -269,7 +269,10 @@ static enum rk_status tag_due(struct rk_machine *machine, struct rk_apply *apply
 static enum rk_status tag_invalidate(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_cache *cache, struct rk_slice name)
 {
-    enum rk_status status = rk_tag_floors_raise(&cache->tag_floors, name, apply->index);
+    enum rk_status status =
+        machine->version >= RK_COMPOSITION_VERSION
+            ? rk_removals_add(machine, apply, cache, RK_REMOVED_TAG, name, apply->index)
+            : rk_tag_floors_raise(&cache->tag_floors, name, apply->index);
     if (status != RK_OK) return status;
     struct rk_event event = {.kind = RK_EVENT_INVALIDATE,
                              .cache = rk_cache_name(cache),

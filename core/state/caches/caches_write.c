@@ -94,7 +94,7 @@ static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
     struct rk_entry *entry = rk_entry_find(cache, content->key);
     enum rk_status status = RK_OK;
     bool changes_kind = entry != NULL && apply->request->op != RK_OP_CACHE_ADD &&
-                        (entry->queue == RK_CACHE_COUNTERS ||
+                        ((entry->queue == RK_CACHE_COUNTERS && !content->is_counter) ||
                          entry->is_tagged != (content->tags.count != 0));
     if (entry != NULL && (changes_kind || rk_entry_is_gone(entry, apply->now))) {
         if (rk_entry_is_expired(entry, apply->now)) cache->expired++;
@@ -143,6 +143,33 @@ static bool has_space(struct rk_reply *reply, const struct rk_cache *cache,
     return false;
 }
 
+/* A whole decimal number as JSON writes it. */
+static bool parse_number(struct rk_slice text, int64_t *out)
+{
+    size_t at = 0;
+    bool is_negative = text.size != 0 && text.data[0] == '-';
+    if (is_negative) at = 1;
+    if (at == text.size) return false;
+    int64_t value = 0;
+    for (; at < text.size; at++) {
+        int digit = text.data[at] - '0';
+        if (digit < 0 || digit > 9) return false;
+        if (__builtin_mul_overflow(value, (int64_t)10, &value)) return false;
+        if (__builtin_sub_overflow(value, (int64_t)digit, &value)) return false;
+    }
+    if (!is_negative && __builtin_sub_overflow((int64_t)0, value, &value)) return false;
+    *out = value;
+    return true;
+}
+
+static bool number_of(struct rk_value value, struct rk_arena *arena, int64_t *out)
+{
+    if (value.encoding == RK_ENCODING_MSGPACK &&
+        rk_value_convert(&value, value, RK_ENCODING_JSON, arena) != RK_OK)
+        return false;
+    return value.encoding == RK_ENCODING_JSON && parse_number(value.bytes, out);
+}
+
 /* --- cache.put */
 
 bool rk_machine_may_fill(const struct rk_machine *machine, struct rk_slice cache_name,
@@ -152,7 +179,8 @@ bool rk_machine_may_fill(const struct rk_machine *machine, struct rk_slice cache
     const struct rk_entry *entry = cache != NULL ? rk_entry_find(cache, key) : NULL;
     uint64_t floor = cache != NULL ? rk_cache_floor(cache, key) : machine->gone.cache_floor;
     if (RK_MUTANT(void_token_taken)) return true;
-    return floor <= index && (entry == NULL || rk_entry_floor(entry) <= index);
+    return floor <= index && (entry == NULL || rk_entry_floor(entry) <= index) &&
+           (cache == NULL || !rk_removals_void(machine, cache, RK_REMOVED_KEY, key, index));
 }
 
 static bool has_token(const struct rk_machine *machine, struct rk_apply *apply,
@@ -174,7 +202,9 @@ static bool has_token(const struct rk_machine *machine, struct rk_apply *apply,
         return false;
     }
     for (uint32_t i = 0; cache != NULL && i < request->tags.count; i++) {
-        if (!rk_tag_floors_void(&cache->tag_floors, request->tags.items[i], token.index))
+        struct rk_slice tag = request->tags.items[i];
+        if (!rk_tag_floors_void(&cache->tag_floors, tag, token.index) &&
+            !rk_removals_void(machine, cache, RK_REMOVED_TAG, tag, token.index))
             continue;
         (void)rk_refuse(apply->reply, RK_ERROR(TAG_VOID));
         return false;
@@ -217,6 +247,21 @@ static bool fits(struct rk_reply *reply, const struct rk_cache *cache,
     return has_space(reply, cache, in->key, cost);
 }
 
+/* Whether the put corrects a counter, which must not become evictable by that. */
+static bool sets_counter(const struct rk_machine *machine, struct rk_apply *apply,
+                         const struct rk_cache *cache, const struct rk_entry_in *in)
+{
+    enum { INTEGER_SIZE_MAX = 20 };
+    int64_t number;
+    if (machine->version < RK_COMPOSITION_VERSION || in->tags.count != 0 ||
+        cache->queue_bytes[RK_CACHE_COUNTERS] == 0 ||
+        in->value.bytes.size > INTEGER_SIZE_MAX)
+        return false;
+    const struct rk_entry *live = live_find(cache, in->key, apply->now);
+    return live != NULL && live->queue == RK_CACHE_COUNTERS &&
+           number_of(in->value, apply->arena, &number);
+}
+
 static enum rk_status put_entry(struct rk_machine *machine, struct rk_apply *apply,
                                 struct rk_cache *cache, const struct rk_entry_in *in)
 {
@@ -228,6 +273,7 @@ static enum rk_status put_entry(struct rk_machine *machine, struct rk_apply *app
         .tags = in->tags,
         .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
         .soft_at = in->soft_ttl_ms != 0 ? apply->now + in->soft_ttl_ms : 0,
+        .is_counter = sets_counter(machine, apply, cache, in),
     };
     return store(machine, apply, cache, &content);
 }
@@ -291,34 +337,6 @@ enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply)
 
 /* --- cache.add */
 
-/* A whole decimal number as JSON writes it. */
-static bool parse_number(struct rk_slice text, int64_t *out)
-{
-    size_t at = 0;
-    bool is_negative = text.size != 0 && text.data[0] == '-';
-    if (is_negative) at = 1;
-    if (at == text.size) return false;
-    int64_t value = 0;
-    for (; at < text.size; at++) {
-        int digit = text.data[at] - '0';
-        if (digit < 0 || digit > 9) return false;
-        if (__builtin_mul_overflow(value, (int64_t)10, &value)) return false;
-        if (__builtin_sub_overflow(value, (int64_t)digit, &value)) return false;
-    }
-    if (!is_negative && __builtin_sub_overflow((int64_t)0, value, &value)) return false;
-    *out = value;
-    return true;
-}
-
-static bool number_of(const struct rk_entry *entry, struct rk_arena *arena, int64_t *out)
-{
-    struct rk_value value = {rk_slice_of(entry->value, entry->value_size), entry->encoding};
-    if (value.encoding == RK_ENCODING_MSGPACK &&
-        rk_value_convert(&value, value, RK_ENCODING_JSON, arena) != RK_OK)
-        return false;
-    return value.encoding == RK_ENCODING_JSON && parse_number(value.bytes, out);
-}
-
 /* Counters leave half of the cache to the entries that can be evicted. */
 static bool may_add_counter(struct rk_apply *apply, const struct rk_cache *cache)
 {
@@ -340,7 +358,10 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
     struct rk_cache *cache = rk_cache_find(machine, name);
     const struct rk_entry *live = live_find(cache, request->key, apply->now);
     int64_t number = request->initial;
-    if (live != NULL && !number_of(live, apply->arena, &number))
+    if (live != NULL &&
+        !number_of(
+            (struct rk_value){rk_slice_of(live->value, live->value_size), live->encoding},
+            apply->arena, &number))
         return rk_refuse(apply->reply, RK_ERROR(NOT_INTEGER));
     if (__builtin_add_overflow(number, request->delta, &number))
         return rk_refuse(apply->reply, RK_ERROR(OVERFLOW));
@@ -378,7 +399,7 @@ static enum rk_status delete_one(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_cache *cache, struct rk_slice key,
                                  bool *is_deleted)
 {
-    enum rk_status status = rk_cache_raise_floor(machine, cache, key, apply->index);
+    enum rk_status status = rk_cache_raise_floor(machine, apply, cache, key, apply->index);
     if (status != RK_OK) return status;
     struct rk_entry *entry = rk_entry_find(cache, key);
     *is_deleted = entry != NULL && !rk_entry_is_gone(entry, apply->now);
@@ -504,7 +525,7 @@ static enum rk_status void_tokens(struct rk_machine *machine, const struct rk_ap
     } else {
         cache->floor_all = apply->index;
         rk_prefix_floors_fini(&cache->prefix_floors);
-        rk_tag_floors_fini(&cache->tag_floors);
+        rk_cache_forget_tags(cache);
     }
     rk_cache_count(machine, cache);
     return status;

@@ -67,7 +67,8 @@ enum rk_status rk_tag_floors_decode(struct rk_tag_floors *floors, struct rk_read
 {
     uint64_t count = rk_read_varint(in);
     RK_ASSERT(floors->count == 0);
-    if (count == 0 || count > RK_TAG_FLOORS_MAX) return RK_EPROTO;
+    if (count > RK_TAG_FLOORS_MAX) return RK_EPROTO;
+    if (count == 0) return RK_OK;
     floors->items =
         rk_calloc((count + GROWTH - 1) / GROWTH * GROWTH, sizeof(*floors->items));
     if (floors->items == NULL) return RK_ENOMEM;

@@ -1,4 +1,5 @@
-/* tag_floors.h - the tags that were last invalidated in a cache, and when.
+/* tag_floors.h - the tags that were last invalidated in a cache, and when. Only machine
+ * version 25 adds to this table, and removals.h replaces it.
  *
  * A put with a fill token fails if one of its tags was invalidated after the token was
  * issued. A tag need not have any entry for that. When the table is full, its oldest record
@@ -35,7 +36,7 @@ uint64_t rk_tag_floors_highest(const struct rk_tag_floors *floors);
 RK_MUST_CHECK enum rk_status rk_tag_floors_raise(struct rk_tag_floors *floors,
                                                  struct rk_slice tag, uint64_t index);
 void rk_tag_floors_encode(struct rk_buf *out, const struct rk_tag_floors *floors);
-/* Reads a table that is not empty into an empty one. RK_EPROTO, RK_ENOMEM. */
+/* Reads a table into an empty one. RK_EPROTO, RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_tag_floors_decode(struct rk_tag_floors *floors,
                                                   struct rk_reader *in);
 #endif

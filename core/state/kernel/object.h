@@ -40,10 +40,11 @@ enum rk_object_kind {
     RK_OBJECT_TENANT = 29,
     RK_OBJECT_CACHE = 30, /* a namespace with its bound */
     RK_OBJECT_ENTRY = 31,
-    RK_OBJECT_FENCE = 32, /* the highest fence seen under a name */
-    RK_OBJECT_SWEEP = 33, /* an invalidation that is under way; since version 4 */
-    RK_OBJECT_TAG = 34,   /* of cache entries; since version 25 */
-    RK_OBJECT_TOKEN = 40, /* of who may use the cluster */
+    RK_OBJECT_FENCE = 32,    /* the highest fence seen under a name */
+    RK_OBJECT_SWEEP = 33,    /* an invalidation that is under way; since version 4 */
+    RK_OBJECT_TAG = 34,      /* of cache entries; since version 25 */
+    RK_OBJECT_REMOVALS = 35, /* of cache keys and tags; since version 26 */
+    RK_OBJECT_TOKEN = 40,    /* of who may use the cluster */
     RK_OBJECT_ROLE = 41,
     RK_OBJECT_NOTE = 42, /* a line of the audit */
     RK_OBJECT_ROUTE_SOURCE = 43,

@@ -45,7 +45,7 @@ enum rk_status rk_lock_break_step(struct rk_machine *machine, struct rk_apply *a
     return RK_OK;
 }
 
-/* Ends the minimum holds of expired grants. */
+/* Ends the minimum holds of grants that have ended. */
 static enum rk_status reopen(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_lock *lock)
 {

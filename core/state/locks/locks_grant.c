@@ -242,6 +242,31 @@ static enum rk_status close_all(struct rk_machine *machine, struct rk_grant *gra
     return RK_OK;
 }
 
+/* Unlike a lock delay, lock.break can end this closure. It is the operator's way to repeat
+ * work that has failed. */
+static enum rk_status close_until_broken(struct rk_machine *machine, struct rk_lock *lock,
+                                         uint64_t now, uint64_t duration_ms)
+{
+    uint64_t reopens_at = lock->reopens_at != 0 ? lock->reopens_at
+                          : lock->is_closed     ? lock->closed_until
+                                                : now;
+    enum rk_status status = close_lock(machine, lock, now, duration_ms);
+    if (status == RK_OK && reopens_at < now + duration_ms) lock->reopens_at = reopens_at;
+    return status;
+}
+
+/* Keeps the locks of a grant that ends closed for the rest of its minimum hold. */
+static enum rk_status keep_min_hold(struct rk_machine *machine,
+                                    const struct rk_grant *grant, uint64_t now)
+{
+    uint64_t until_ms = grant->granted_ms + grant->terms.min_hold_ms;
+    enum rk_status status = RK_OK;
+    if (until_ms <= now || rk_grant_is_void(grant)) return RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < grant->hold_count; i++)
+        status = close_until_broken(machine, grant->holds[i].lock, now, until_ms - now);
+    return status;
+}
+
 static void hold_over(struct rk_machine *machine, const struct rk_apply *apply,
                       const struct rk_grant *grant)
 {
@@ -254,8 +279,10 @@ static enum rk_status give_back(struct rk_machine *machine, struct rk_apply *app
 {
     uint64_t held_ms = apply->now - grant->granted_ms;
     uint64_t min_ms = grant->terms.min_hold_ms;
-    enum rk_status status =
-        close_all(machine, grant, apply->now, held_ms < min_ms ? min_ms - held_ms : 0);
+    enum rk_status status = machine->version >= RK_COMPOSITION_VERSION
+                                ? keep_min_hold(machine, grant, apply->now)
+                                : close_all(machine, grant, apply->now,
+                                            held_ms < min_ms ? min_ms - held_ms : 0);
     hold_over(machine, apply, grant);
     return status == RK_OK ? rk_grant_remove(machine, grant) : status;
 }
@@ -290,29 +317,12 @@ enum rk_status rk_grant_lose(struct rk_machine *machine, struct rk_apply *apply,
     return status == RK_OK ? rk_grant_remove(machine, grant) : status;
 }
 
-/* Unlike after a release or with a lock delay, lock.break can end this closure. It is the
- * operator's way to repeat the work of a holder that has crashed. */
-static enum rk_status close_until_broken(struct rk_machine *machine, struct rk_lock *lock,
-                                         uint64_t now, uint64_t duration_ms)
-{
-    uint64_t reopens_at = lock->reopens_at != 0 ? lock->reopens_at
-                          : lock->is_closed     ? lock->closed_until
-                                                : now;
-    enum rk_status status = close_lock(machine, lock, now, duration_ms);
-    if (status == RK_OK && reopens_at < now + duration_ms) lock->reopens_at = reopens_at;
-    return status;
-}
-
 enum rk_status rk_grant_expire(struct rk_machine *machine, struct rk_apply *apply,
                                struct rk_grant *grant)
 {
-    uint64_t until_ms = grant->granted_ms + grant->terms.min_hold_ms;
-    bool stays_closed = machine->version >= RK_SAFEGUARDS_VERSION &&
-                        until_ms > apply->now && !rk_grant_is_void(grant);
-    enum rk_status status = RK_OK;
-    for (uint32_t i = 0; stays_closed && status == RK_OK && i < grant->hold_count; i++)
-        status = close_until_broken(machine, grant->holds[i].lock, apply->now,
-                                    until_ms - apply->now);
+    enum rk_status status = machine->version >= RK_SAFEGUARDS_VERSION
+                                ? keep_min_hold(machine, grant, apply->now)
+                                : RK_OK;
     return status == RK_OK ? rk_grant_lose(machine, apply, grant) : status;
 }
 

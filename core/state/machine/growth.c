@@ -449,6 +449,12 @@ static void add_cache_tables(struct rk_growth *growth, const struct rk_machine *
 {
     const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
     if (cache == NULL || !cache->floors.is_used) growth->shared_bytes += RK_FLOORS * 8;
+    growth->shared_bytes +=
+        RK_REMOVALS_BYTES +
+        (1 + request->keys.count + request->tags.count + (uint64_t)request->entry_count) *
+            RK_REMOVAL_BYTES;
+    if (request->op == RK_OP_CACHE_INVALIDATE && request->tags.count != 0)
+        growth->shared_bytes += RK_FLOORS * 8;
     if (cache != NULL && cache->ghosts == NULL &&
         (request->op == RK_OP_CACHE_CONFIGURE ||
          rk_cache_bytes(cache) + growth->bytes > cache->bytes_max))

@@ -76,6 +76,8 @@ static enum rk_status apply_version(struct rk_machine *machine, struct rk_apply 
     bool begins_4 = machine->version < 4 && apply->request->number >= 4;
     bool begins_11 = machine->version < RK_RESOURCES_VERSION &&
                      apply->request->number >= RK_RESOURCES_VERSION;
+    bool begins_26 = machine->version < RK_COMPOSITION_VERSION &&
+                     apply->request->number >= RK_COMPOSITION_VERSION;
     if (apply->request->number > machine->version)
         machine->version = (uint32_t)apply->request->number;
     continue_numbers(machine, apply->index);
@@ -83,6 +85,7 @@ static enum rk_status apply_version(struct rk_machine *machine, struct rk_apply 
     enum rk_status status = begins_2 ? rk_topics_begin(machine) : RK_OK;
     if (status == RK_OK && begins_2) status = rk_caches_begin(machine);
     if (status == RK_OK && begins_11) status = rk_answers_strip(machine);
+    if (status == RK_OK && begins_26) status = rk_removals_begin(machine);
     return status == RK_OK && begins_4 ? rk_parties_begin(machine) : status;
 }
 
@@ -112,7 +115,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_archive_classes,     rk_pack_classes,     rk_calendar_classes,
     rk_last_backup_classes, rk_jobset_classes,   rk_set_row_classes,
     rk_forwarding_classes,  rk_set_key_classes,  rk_limiter_classes,
-    rk_set_marker_classes,  rk_control_classes,
+    rk_set_marker_classes,  rk_control_classes,  rk_removals_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */

@@ -257,6 +257,7 @@ void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *s
         {RK_OBJECT_SET_MARKERS, RK_HOLDS_MESSAGES},
         {RK_OBJECT_ENTRY, RK_HOLDS_CACHES},
         {RK_OBJECT_TAG, RK_HOLDS_CACHES},
+        {RK_OBJECT_REMOVALS, RK_HOLDS_CACHES},
         {RK_OBJECT_LOCK, RK_HOLDS_LOCKS},
         {RK_OBJECT_GRANT, RK_HOLDS_LOCKS},
         {RK_OBJECT_WAIT, RK_HOLDS_LOCKS},

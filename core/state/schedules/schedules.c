@@ -106,6 +106,19 @@ static bool is_within_limits(const struct rk_schedules *schedules,
     return reply->status == RK_OK;
 }
 
+/* An interval ignores its zone. One that is stored with a zone can still be declared again.
+ */
+static bool has_unused_zone(const struct rk_machine *machine,
+                            const struct rk_request *request,
+                            const struct rk_schedule_timing *stored)
+{
+    struct rk_slice zone = request->timezone;
+    return machine->version >= RK_COMPOSITION_VERSION && request->every_ms != 0 &&
+           zone.size != 0 && !rk_slice_is_equal(zone, RK_SLICE_LITERAL("UTC")) &&
+           !rk_slice_is_equal(zone, RK_SLICE_LITERAL("Etc/UTC")) &&
+           (stored->every_ms == 0 || !rk_slice_is_equal(zone, stored->timezone));
+}
+
 static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -117,6 +130,8 @@ static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
     struct rk_schedule_object *object = rk_schedule_find(machine, request->name);
     struct rk_schedule schedule = {.history = machine->history};
     if (object != NULL) schedule = object->schedule;
+    if (has_unused_zone(machine, request, &schedule.timing))
+        return rk_refuse(apply->reply, RK_ERROR(INTERVAL_ZONE));
     enum rk_status status = define(machine, &schedule, apply);
     if (status != RK_OK) return status;
     if (!is_within_limits(machine->schedules, &schedule, object, apply->reply))

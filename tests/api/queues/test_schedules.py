@@ -74,6 +74,14 @@ def test_the_next_firing_time_follows_the_zone(cluster):
         assert next_at == line(cluster["n1"], name)["next_at"] == new_year.timestamp() * 1000
 
 
+def test_an_interval_has_no_time_zone(cluster):
+    name = unique("zone")
+    fields = {"name": name, "topic": name, "every_ms": 86_400_000}
+    rejected = cluster["n1"].post("/schedule/set", {**fields, "timezone": "Europe/Berlin"})
+    assert (rejected["field"], rejected["outcome"]) == ("timezone", "not_done")
+    ok(cluster["n1"], "/schedule/set", **fields, timezone="UTC")
+
+
 def test_setting_it_again_neither_skips_nor_repeats_a_firing(cluster):
     name, node = unique("deploy"), cluster["n1"]
     definition = {"name": name, "topic": name, "every_ms": 100, "missed": "all"}

@@ -112,8 +112,9 @@ static void test_a_break_ends_min_hold_but_no_delay(void **state)
     assert_true(
         take(world, (struct hold){.owner = "d", .min_hold_ms = 60000})->reply.granted);
     assert_true(release(world, "d")->released);
-    assert_false(break_lock(world));
     assert_false(is_free(world));
+    assert_true(break_lock(world));
+    assert_true(is_free(world));
     world_close(world);
 
     world = world_after_expiry(RK_MACHINE_VERSION, 5000);
