@@ -108,7 +108,8 @@ bool rk_multi_topic_send(struct source *source, struct rk_request *request,
     uint64_t now = rk_broker_now(broker);
     request->topic = source->topic;
     RK_SET(request, TOPIC);
-    request->may_skip = true;
+    /* A replay is no success without this topic's deliveries. */
+    request->may_skip = !source->is_replay;
     request->deadline_ms = consume->deadline_ms > now ? consume->deadline_ms - now : 1;
     source->request_id = rk_broker_send(broker, request, done, source);
     if (source->request_id != 0) return true;
@@ -167,7 +168,8 @@ static void on_taken(void *context, const struct rk_reply *reply)
         source->is_unknown =
             reply->outcome == RK_OUTCOME_UNKNOWN && has_request_id(consume);
         /* An incomplete replay fails as a whole, so that the client repeats it. */
-        if (source->is_unknown && source->is_replay) consume->taken = 0;
+        if (source->is_replay && rk_status_info(reply->status)->is_retryable)
+            consume->taken = 0;
         fail_later(consume, reply);
         return;
     }

@@ -2,7 +2,7 @@
 add_executable(sim main.c run.c world.c net.c handshake.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c mistakes.c lost_end.c client.c locks.c queues.c caches.c probes.c soak.c
     permissions.c programs.c restores.c copies.c copies_clients.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
-    segments.c segment_faults.c situations.c scripts.c jobsets.c stalls/run.c stalls/holders.c
+    segments.c segment_faults.c situations.c scripts.c jobsets.c topics.c stalls/run.c stalls/holders.c
     overload/admin.c overload/checks.c overload/client.c overload/jobsets.c
     overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
     overload/full_disk.c overload/impaired.c overload/sites.c overload/teams.c)
@@ -82,6 +82,9 @@ if(RK_TESTS)
     add_test(NAME sim_stalls COMMAND sim --stalls --seeds 1-16)
     rk_long_seeds(sim_stalls_long sim 17 30 --stalls)
     set_tests_properties(sim_stalls PROPERTIES LABELS sim TIMEOUT 900)
+    add_test(NAME sim_topics COMMAND sim --topics --backlog none --seeds 1-6)
+    rk_long_seeds(sim_topics_long sim 7 30 --topics)
+    set_tests_properties(sim_topics PROPERTIES LABELS sim TIMEOUT 900)
     add_test(NAME sim_overload COMMAND sim --overload --seeds ${overload_seeds})
     add_test(NAME sim_overload_replay COMMAND sim --overload --seed 1 --repeat)
     rk_long_seeds(sim_overload_long sim 1001 90 --overload)

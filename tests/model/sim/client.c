@@ -444,8 +444,8 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
         if (!sim->is_draining) sim_soak_next(client);
         return;
     }
-    if (locks_go_on(client) || queues_go_on(client) || fan_out_next(client) ||
-        jobsets_next(client) || backlog_next(client))
+    if (topics_repeat(client) || locks_go_on(client) || queues_go_on(client) ||
+        fan_out_next(client) || jobsets_next(client) || backlog_next(client))
         return;
     if (sim->is_draining) {
         if (queues_drain(client)) return;
@@ -461,6 +461,7 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
         transfer(client);
         return;
     }
+    if (sim->config.is_topics && queues_next(client)) return;
     if (pick < 40 && locks_next(client)) return;
     if (pick < 70 && queues_next(client)) return;
     caches_next(client);

@@ -84,6 +84,8 @@ struct sim_client {
     struct sim_hold hold;
     struct sim_session session;
     struct sim_delivery deliveries[CLIENT_DELIVERIES_MAX];
+    struct rk_request repeat;       /* of topics.c */
+    uint64_t repeat_until_us;       /* its deliveries last until then; 0: there is none */
     uint64_t seen[CLIENT_KEYS_MAX]; /* version */
     char fill_token[64];            /* the right to put key fill_key; "": none */
     uint32_t fill_key;
@@ -124,6 +126,12 @@ bool queues_drain(struct sim_client *client);
 bool queues_are_empty(const struct sim *sim);
 void queues_end(struct sim *sim);
 void queues_configure(struct sim_client *client, uint32_t topic);
+
+/* topics.c. widen makes a consume one of all topics. */
+void topics_widen(struct sim_op *op);
+uint32_t topics_place(struct sim *sim, struct rk_slice name);
+void topics_answered(struct sim_op *op, const struct rk_reply *reply);
+bool topics_repeat(struct sim_client *client);
 
 void fan_out_init(struct sim *sim);
 bool fan_out_next(struct sim_client *client); /* also while draining */

@@ -93,6 +93,7 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
         sim_mistakes_config(sim);
         return;
     }
+    if (fixed->is_topics) sim_topics_config(sim);
     if (fixed->nodes != 0) {
         sim->config.slots += fixed->nodes - sim->config.nodes;
         sim->config.nodes = fixed->nodes;

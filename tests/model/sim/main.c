@@ -47,6 +47,7 @@ static void place_print(const struct sim *sim)
     if (given.is_permissions) fprintf(stderr, " --permissions");
     if (given.is_restores) fprintf(stderr, " --restores");
     if (given.is_copies) fprintf(stderr, " --copies");
+    if (given.is_topics) fprintf(stderr, " --topics");
     if (given.is_stalls) fprintf(stderr, " --stalls");
     if (given.is_overload)
         fprintf(stderr, given.is_impaired    ? " --impaired"
@@ -199,7 +200,7 @@ __attribute__((noreturn)) static void usage(void)
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--seconds N] [--keep-going] [--expect SITUATION] "
                     "[--without RULE] [--members] [--permissions] [--restores] [--stalls] "
-                    "[--copies] [--overload | --impaired | --full-disk] "
+                    "[--copies] [--topics] [--overload | --impaired | --full-disk] "
                     "[--memory MIB]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
@@ -253,6 +254,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--permissions") == 0) return &options->fixed.is_permissions;
     if (strcmp(name, "--restores") == 0) return &options->fixed.is_restores;
     if (strcmp(name, "--copies") == 0) return &options->fixed.is_copies;
+    if (strcmp(name, "--topics") == 0) return &options->fixed.is_topics;
     if (strcmp(name, "--stalls") == 0) return &options->fixed.is_stalls;
     if (strcmp(name, "--impaired") == 0) return &options->fixed.is_impaired;
     if (strcmp(name, "--full-disk") == 0) return &options->fixed.is_full_disk;

@@ -105,8 +105,9 @@ static void delivered(struct sim_client *client, struct sim_op *op,
     uint64_t number = strtoull(text, NULL, 10);
     if (number >= sim->queues->count) sim_fail(sim, "message %s was never published", text);
     struct message *message = message_of(sim, number);
-    if (message->publish == PUBLISH_FAILED || message->topic != op->place)
-        sim_fail(sim, "message %s should not be in topic %u", text, op->place);
+    uint32_t topic = sim->config.is_topics ? topics_place(sim, out->topic) : op->place;
+    if (message->publish == PUBLISH_FAILED || message->topic != topic)
+        sim_fail(sim, "message %s should not be in topic %u", text, topic);
     id_check(sim, number, out->message_id);
     if (message->acked_us != 0 && message->acked_us < op->start_us)
         sim_fail(sim, "message %s is delivered after it was acknowledged", text);
@@ -139,6 +140,7 @@ static void consumed(struct sim_client *client, struct sim_op *op, enum op_outco
         sim_fail(client->sim, "more messages than asked for");
     for (uint32_t i = 0; i < reply->message_count; i++)
         delivered(client, op, &reply->messages[i], &client->deliveries[i]);
+    if (client->sim->config.is_topics) topics_answered(op, reply);
 }
 
 static void consume(struct sim_client *client, uint32_t topic)
@@ -156,6 +158,7 @@ static void consume(struct sim_client *client, uint32_t topic)
     RK_SET(&op->request, WAIT_MS);
     op->request.visibility_ms = sim_between(sim, 300, 2500);
     RK_SET(&op->request, VISIBILITY_MS);
+    if (sim->config.is_topics) topics_widen(op);
     op_send(op);
 }
 

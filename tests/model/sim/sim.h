@@ -98,6 +98,7 @@ struct sim_config {
     bool is_restores;    /* on the command line; see restores.c */
     bool is_copies;      /* on the command line; see copies.c */
     bool is_stalls;      /* on the command line; see stalls/stalls.h */
+    bool is_topics;      /* on the command line; see topics.c */
     bool is_overload;    /* on the command line; see overload/overload.h */
     bool is_impaired;    /* likewise */
     bool is_full_disk;   /* likewise */
@@ -632,3 +633,4 @@ void sim_freeze(struct sim *sim);
 /* All disks hang for longer than a leader may wait for its own. */
 void sim_hang_disks(struct sim *sim);
 #endif
+void sim_topics_config(struct sim *sim);

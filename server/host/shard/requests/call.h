@@ -72,7 +72,7 @@ struct rk_call {
     uint64_t seq;
     uint64_t first_unanswered;
     /* Reads: the answer needs this index applied. Membership commands: their probe entry.
-     */
+     * A consume in the log: its own entry. */
     uint64_t min_index;
     uint64_t
         log_index;  /* writes: the end of the log when it was to be rejected; 0: not yet */

@@ -55,11 +55,14 @@ bool rk_call_may_repeat(const struct rk_call *call)
 
 static void into_log(struct rk_call *call, struct rk_topic *topic)
 {
+    const struct rk_group *group = call->group;
     topic->in_log++;
     rk_call_unpark(call);
     call->topic = topic;
     call->in_log = true;
     call->was_asked = true;
+    call->min_index =
+        rk_raft_last_index(group->raft) + group->own_count + group->batch_calls + 1;
     rk_call_propose(call);
 }
 
