@@ -17,6 +17,7 @@ static const uint16_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_
     ROW(MEMORY, SET_RESULTS) = {RK_NEAR_FULL - RK_MARGIN, RK_NEAR_FULL, RK_NEAR_FULL},
     ROW(MEMORY, REASONS) = {RK_HIGH, RK_NEAR_FULL, RK_NEAR_FULL},
     ROW(MEMORY, RETRIES) = {RK_PAST_FULL, ANY, ANY},
+    ROW(MEMORY, BOOKKEEPING) = {RK_BOOKKEEPING_END, RK_BOOKKEEPING_END, RK_BOOKKEEPING_END},
     ROW(SPILLABLE, MOVING) = {RK_BUSY, ANY, ANY},
     ROW(SPILLABLE, STORING) = {RK_BUSY, ANY, ANY},
     ROW(IN_FLIGHT, DRAINING) = {RK_BUSY, RK_SHARE_PERCENT, RK_SHARE_PERCENT},
@@ -124,6 +125,11 @@ uint64_t rk_waiters_share(uint64_t limit, uint64_t used)
 {
     if (used < rk_percent(limit, RK_NEAR_HIGH)) return limit / 2;
     return used < rk_percent(limit, RK_NEAR_FULL) ? limit / 4 : limit / 32;
+}
+
+uint64_t rk_polls_share(uint64_t limit, uint64_t used)
+{
+    return used < rk_percent(limit, RK_BOOKKEEPING_END) ? limit / 2 : limit / 32;
 }
 
 bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own)

@@ -21,6 +21,8 @@ enum rk_purpose {
     RK_FOR_SET_RESULTS, /* acks whose value a job set keeps, so that it cannot be evicted */
     RK_FOR_REASONS,     /* nacks with a reason, which they can go without */
     RK_FOR_RETRIES,     /* the response that any request stores for a retry */
+    RK_FOR_BOOKKEEPING, /* cache entries that cannot be evicted, and excess locks or
+                           settings */
     RK_PURPOSE_COUNT
 };
 
@@ -76,9 +78,11 @@ struct rk_record_share {
 struct rk_record_share rk_record_share(uint64_t limit, uint32_t quota_count,
                                        uint64_t quota_bytes);
 
-/* The memory that connections may take, and likewise waiting requests, while `used` of
+/* The memory that connections may take, and likewise lock waits, while `used` of
  * `limit` is in use. Some is always left, so that clients can drain a full node. */
 uint64_t rk_waiters_share(uint64_t limit, uint64_t used);
+/* The same for long polls and watchers, which are rejected before publishes. */
+uint64_t rk_polls_share(uint64_t limit, uint64_t used);
 /* When that share is used up, clients with few waiting requests get a reserve, so that one
  * client cannot keep out the others. `count` requests use it, and the client has `own`. */
 bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own);

@@ -23,6 +23,9 @@ enum {
      * job sets give way if they are the cause. */
     RK_NEAR_HIGH = RK_HIGH - RK_MARGIN,
 
+    /* What is neither a message nor evictable stops here, so that publishes outlast it. */
+    RK_BOOKKEEPING_END = RK_NEAR_HIGH - RK_MARGIN,
+
     RK_FULL = 90, /* locks are rejected, and a member that is set aside pauses */
     /* Settings, follow-ups and nack reasons are rejected. Any job record can be evicted. */
     RK_NEAR_FULL = RK_FULL - RK_MARGIN,
@@ -37,6 +40,7 @@ enum {
     RK_RECORDS_LEAST_PERCENT = 24,
     RK_RECORDS_EVICT_PERCENT = 90, /* of the records' share */
     RK_SPILL_DIVISOR = 8,          /* waiting messages */
+    RK_BOOKKEEPING_DIVISOR = 8,    /* locks or settings that are a cause of a shortage */
     RK_LAST_REQUEST_DIVISOR = 16,  /* a request that may always use the last reserve */
     RK_PROPOSED_DIVISOR = 32,      /* entries that are not applied yet */
     RK_LAST_DIVISOR = 32,          /* all messages, for the last reserve to open */

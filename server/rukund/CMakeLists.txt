@@ -80,7 +80,8 @@ rukund_library(rk_rukund_auth
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
-        runtime/calls_age.c runtime/refusals.c runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
+        runtime/calls_age.c runtime/calls_waits.c
+        runtime/refusals.c runtime/consumers.c runtime/defrag.c runtime/history.c runtime/scans.c
         runtime/end_sync.c runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
         runtime/findings.c ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker rk_diagnosis)

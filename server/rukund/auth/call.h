@@ -28,6 +28,7 @@ struct rk_call {
     struct rk_caller *client; /* likewise, or NULL */
     const char *address;      /* the client's IP address, borrowed like `trace`, or NULL */
     const char *trace;        /* the traceparent, borrowed during rk_calls_start, or NULL */
+    uint32_t other_waits;     /* the waiting requests that its connection already has */
     bool is_bulk;             /* its connection sends bulk traffic; see enum rk_traffic */
     bool is_internal;         /* the node's own: no access control, limits or auditing */
     bool
@@ -45,6 +46,7 @@ struct rk_call {
     struct rk_wait *wait;          /* see rk_access_watch, or NULL */
     struct rk_consumer *consumer;  /* of a queue.consume, or NULL */
     struct rk_error_context error_context;
+    uint32_t wait_size;  /* the memory that calls_waits.c counts for it */
     uint16_t narrowed;   /* a list narrowed to the role's rule with this number, from 1 */
     bool is_filtered;    /* the response passes through rk_access_filter */
     bool has_next;       /* another rule follows */
@@ -52,6 +54,8 @@ struct rk_call {
     bool is_unpublished; /* `held` is that of rk_calls_hold_change */
     bool is_first_token; /* it enables authentication, with an external store */
     bool is_wait;        /* a long poll */
+    bool is_in_reserve;  /* see rk_waiters_reserve_admits */
+    bool is_denied_wait; /* a consume that takes ready messages, but may not wait for any */
     uint8_t op;
 };
 

@@ -1,7 +1,6 @@
 #include "rukund/rpc/rpc_internal.h"
 
 #include "host/claims.h"
-#include "policy/admission.h"
 #include "base/alloc.h"
 
 #include <sys/socket.h>
@@ -15,7 +14,6 @@ enum {
 
 static void free_call(struct rk_rpc *rpc, struct rpc_call *call)
 {
-    rpc->reserve_count -= call->is_in_reserve;
     rk_list_remove(&call->link);
     rk_rpc_right_done(call, NULL);
     if (rpc->spare_count == SPARE_MAX) {
@@ -118,22 +116,6 @@ static enum rk_flow flow(struct rk_connection *base)
     return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
-enum wait_right { WAIT_ALLOWED, WAIT_IN_RESERVE, WAIT_DENIED };
-
-/* HTTP needs no such check, because each of its connections has only one request. */
-static enum wait_right wait_right_of(const struct rpc_connection *connection)
-{
-    enum { WAIT_SIZE = 2560 }; /* here and on the leader, which serves other nodes too */
-    const struct rk_services *services = connection->rpc->services;
-    const struct rk_memory *memory = services->pressure->memory;
-    if (rk_memory_admits(memory, (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0))
-        return WAIT_ALLOWED;
-    return rk_waiters_reserve_admits(memory->bound, connection->rpc->reserve_count,
-                                     connection->in_flight - connection->base.busy_count)
-               ? WAIT_IN_RESERVE
-               : WAIT_DENIED;
-}
-
 /* A watch ends with the worker's ack, which a paused connection would never read. */
 static bool is_excess_watch(const struct rpc_connection *connection,
                             const struct rk_request *request)
@@ -142,10 +124,6 @@ static bool is_excess_watch(const struct rpc_connection *connection,
            connection->in_flight - connection->base.busy_count >=
                connection->rpc->services->config->max_in_flight / 2;
 }
-
-static const char no_memory_to_wait[] = "this node lacks the memory (--memory-bytes) for "
-                                        "another waiting request; retry later, or without "
-                                        "wait_ms";
 
 static void end_call(struct rpc_call *call)
 {
@@ -161,12 +139,7 @@ static void on_done(struct rk_call *base, const struct rk_reply *reply)
 {
     struct rpc_call *call = RK_CONTAINER(base, struct rpc_call, call);
     struct rpc_connection *connection = call->connection;
-    struct rk_reply busy;
     rk_rpc_right_done(call, reply);
-    if (call->is_denied_wait && reply->status == RK_OK && reply->message_count == 0) {
-        rk_reply_problem(&busy, reply->op, RK_EBUSY, NULL, "%s", no_memory_to_wait);
-        reply = &busy;
-    }
     if (!call->is_notification) rk_rpc_write_reply(connection, true, call->id, reply);
     end_call(call);
 }
@@ -275,14 +248,6 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
                       "waiting requests use half of --max-in-flight; retry later");
         return;
     }
-    enum wait_right right = request->wait_ms > 0 ? wait_right_of(connection) : WAIT_ALLOWED;
-    bool is_denied_wait = right == WAIT_DENIED;
-    if (is_denied_wait && request->op != RK_OP_QUEUE_CONSUME) {
-        rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL, "%s",
-                      no_memory_to_wait);
-        return;
-    }
-    if (is_denied_wait) asked->request.wait_ms = 0;
     struct rpc_call *call = new_call(rpc);
     if (call == NULL) {
         rk_rpc_refuse(connection, message, asked->info->op, RK_ENOMEM, NULL,
@@ -296,14 +261,12 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->call.address = connection->base.address;
     call->call.is_bulk =
         rk_connection_note_request(&connection->base, message->params.size);
+    call->call.other_waits = connection->in_flight - connection->base.busy_count;
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;
-    call->is_denied_wait = is_denied_wait;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     connection->in_flight++;
-    call->is_in_reserve = right == WAIT_IN_RESERVE;
-    rpc->reserve_count += call->is_in_reserve;
     if (!call->is_wait) set_busy_count(connection, connection->base.busy_count + 1);
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);

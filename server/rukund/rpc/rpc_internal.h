@@ -20,7 +20,6 @@ struct rk_rpc {
     uint64_t turn_size;   /* bytes of values that were encoded in this turn */
     struct rk_list spare; /* freed calls, for the next */
     uint32_t spare_count;
-    uint32_t reserve_count;                 /* see rk_waiters_reserve_admits */
     struct rk_buf hello_text, hello_packed; /* the last answer to a hello, as msgpack too */
 };
 
@@ -59,8 +58,6 @@ struct rpc_call {
     uint64_t id;
     bool is_notification;
     bool is_wait;
-    bool is_denied_wait; /* a consume that takes ready messages, but may not wait for any */
-    bool is_in_reserve;  /* counted in rk_rpc.reserve_count */
     struct rpc_right *right; /* that it may get, or NULL */
 };
 

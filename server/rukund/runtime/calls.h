@@ -14,6 +14,15 @@
 
 struct rk_services;
 
+/* The memory of waiting requests, in bytes. */
+struct rk_waits {
+    uint64_t lock_size;
+    uint64_t poll_size;       /* of all others */
+    uint64_t unmeasured_size; /* of those that began after `measured_us` */
+    uint64_t measured_us;
+    uint32_t reserve_count;
+};
+
 struct rk_calls {
     const struct rk_services *services;
     struct rk_array slots; /* by number: low 32 bits are the place + 1 */
@@ -27,6 +36,7 @@ struct rk_calls {
     uint64_t sweep_ms;          /* the earliest end_ms of a call, or less */
     enum rk_age age;            /* of the permissions, in the last iteration */
     uint64_t told;              /* calls that nobody waits for */
+    struct rk_waits waits;
     struct rk_consumers consumers;
     struct rk_history history;
 };
@@ -93,6 +103,14 @@ bool rk_calls_refuse_change(struct rk_calls *calls, struct rk_call *call);
 bool rk_calls_hold_change(struct rk_calls *calls, struct rk_call *call,
                           const struct rk_reply *reply);
 void rk_calls_release_published(struct rk_calls *calls);
+
+/* Between calls.c and calls_waits.c. begin counts a request with wait_ms. False: the node
+ * lacks the memory, and the call has failed. A consume then goes on without wait_ms
+ * instead. */
+bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
+                         struct rk_request *request);
+void rk_calls_wait_end(struct rk_calls *calls, struct rk_call *call);
+void rk_calls_wait_error(struct rk_reply *out, enum rk_op op);
 
 /* Between calls.c and calls_age.c. */
 struct rk_call *rk_calls_at(const struct rk_calls *calls, uint32_t place); /* or NULL */

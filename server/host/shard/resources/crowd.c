@@ -65,8 +65,10 @@ static uint32_t waits_max(const struct rk_call *call)
     if (call->origin == NULL) return RK_HOST_WAITS_MAX;
     const struct rk_outlook *outlook = &call->group->shard->account.outlook;
     rk_shard_survey(call->group->shard);
-    uint64_t count =
-        rk_waiters_share(outlook->limit_bytes, outlook->used_bytes) / FORWARDED_WAIT_SIZE;
+    uint64_t share = call->op == RK_OP_LOCK_ACQUIRE
+                         ? rk_waiters_share(outlook->limit_bytes, outlook->used_bytes)
+                         : rk_polls_share(outlook->limit_bytes, outlook->used_bytes);
+    uint64_t count = share / FORWARDED_WAIT_SIZE;
     return count < RK_HOST_WAITS_MAX ? (uint32_t)count : RK_HOST_WAITS_MAX;
 }
 
