@@ -1,8 +1,10 @@
 /* lookup.h - resolves a host name as the system does, without blocking the event loop.
  *
  * getaddrinfo follows nsswitch.conf, the hosts file and the current resolv.conf, and can
- * take many seconds. Each lookup therefore runs in a thread of its own, which outlives a
- * cancellation. Call these functions in the loop's thread. */
+ * take many seconds. Each lookup therefore runs in a thread of its own. A cancelled lookup
+ * continues, and the next start for that address takes it over. A caller can thus limit
+ * each attempt, and still gets a result that takes longer. Call these functions in the
+ * loop's thread. */
 #ifndef RK_DNS_LOOKUP_H
 #define RK_DNS_LOOKUP_H
 

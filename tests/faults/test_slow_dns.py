@@ -1,4 +1,4 @@
-"""Nodes that know each other or Redis by host names, with a name server that takes 3 s."""
+"""Nodes that know each other or Redis by host names, with a slow name server."""
 
 import os
 import subprocess
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.nightly,
 
 # Every name has the address 127.0.0.1, and no IPv6 address.
 NAME_SERVER = r"""
-import socket, struct, threading
+import socket, struct, sys, threading
 server = socket.socket(type=socket.SOCK_DGRAM)
 server.bind(("127.0.0.1", 53))
 print("listening", flush=True)
@@ -26,16 +26,16 @@ while True:
     response = query[:2] + struct.pack("!5H", 0x8180, 1, is_ipv4, 0, 0) + question
     if is_ipv4:
         response += struct.pack("!HHHIH", 0xC00C, 1, 1, 1, 4) + socket.inet_aton("127.0.0.1")
-    threading.Timer(3, server.sendto, (response, client)).start()
+    threading.Timer(int(sys.argv[1]), server.sendto, (response, client)).start()
 """
 
 
-@pytest.fixture
-def machine():
+@pytest.fixture(params=[3, 20], ids=lambda seconds: f"{seconds}s")
+def machine(request):
     network = holder()
     try:
         subprocess.run(within(network, "ip", "link", "set", "lo", "up"), check=True)
-        with subprocess.Popen(within(network, sys.executable, "-c", NAME_SERVER),
+        with subprocess.Popen(within(network, sys.executable, "-c", NAME_SERVER, str(request.param)),
                               stdout=subprocess.PIPE) as server:
             server.stdout.readline()
             yield network
@@ -48,7 +48,7 @@ def machine():
 @pytest.fixture
 def prefix(machine, tmp_path):
     resolver = tmp_path / "resolv.conf"
-    resolver.write_text("nameserver 127.0.0.1\n")
+    resolver.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
     return within(machine, "unshare", "--mount", "sh", "-c",
                   'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(resolver))
 
@@ -62,7 +62,7 @@ def test_nodes_wait_for_a_slow_name_server(prefix):
             node.prefix = prefix
         cluster.start()
         for node in cluster:
-            wait_until(lambda node=node: "joined cluster" in node.log_text(), 40, "the bootstrap")
+            wait_until(lambda node=node: "joined cluster" in node.log_text(), 120, "the bootstrap")
 
 
 def test_a_node_reaches_redis_through_a_slow_name_server(machine, prefix, tmp_path):
@@ -76,6 +76,6 @@ def test_a_node_reaches_redis_through_a_slow_name_server(machine, prefix, tmp_pa
                 node.prefix = prefix
                 cluster.start()
                 wait_until(lambda: post(machine, node, "cache/put", cache="c", key="k", value=1),
-                           60, "a write to Redis")
+                           90, "a write to Redis")
         finally:
             redis.kill()

@@ -16,7 +16,6 @@
 enum {
     READ_MAX = 128 << 10,
     WRITE_MAX = 256 << 10,
-    LOOKUP_MAX_US = 16 * SECOND_US,
 };
 
 static void on_read(struct bufferevent *bev, void *context)
@@ -36,7 +35,6 @@ static void on_connected(struct rk_redis_link *link)
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
     link->state = LINK_GREETING;
     link->last_in_us = rk_redis_now();
-    link->lookup_us = 0;
     if (!rk_redis_greet(link)) rk_redis_link_fail(link, "out of memory");
 }
 
@@ -113,20 +111,6 @@ static void wake_at_attempts_end(struct rk_redis_link *link)
     rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + attempt_limit_us(link));
 }
 
-/* A lookup first gets the time of an attempt, so that a dead name server does not delay the
- * other hosts. Each timeout doubles that, so that a slow one is waited for. */
-static uint64_t lookup_limit_us(const struct rk_redis_link *link)
-{
-    return link->lookup_us != 0 ? link->lookup_us : attempt_limit_us(link);
-}
-
-void rk_redis_link_lookup_expired(struct rk_redis_link *link)
-{
-    uint64_t doubled_us = 2 * lookup_limit_us(link);
-    link->lookup_us = doubled_us < LOOKUP_MAX_US ? doubled_us : LOOKUP_MAX_US;
-    rk_redis_link_fail(link, "DNS lookup timed out");
-}
-
 bool rk_redis_link_try_next(struct rk_redis_link *link)
 {
     if (link->address_at == link->address_count) return false;
@@ -186,7 +170,7 @@ void rk_redis_link_begin(struct rk_redis_link *link)
         return;
     }
     link->state = LINK_RESOLVING;
-    rk_redis_wake_at(link->redis, &link->timer, rk_redis_now() + lookup_limit_us(link));
+    wake_at_attempts_end(link);
     rk_redis_reader_fini(&link->reader);
     if (rk_redis_reader_init(&link->reader, RK_REDIS_REPLY_MAX) != RK_OK)
         rk_redis_link_fail(link, "out of memory");

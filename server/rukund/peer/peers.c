@@ -15,9 +15,6 @@ enum {
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 1000,
     ATTEMPT_MS = 2000, /* for connecting and greeting together */
-    /* A lookup first gets ATTEMPT_MS, so that a dead name server does not delay the other
-     * addresses. Each timeout doubles that, so that a slow one is waited for. */
-    LOOKUP_MAX_MS = 16000,
     /* A peer's machine is up and its port is closed. If the peer starts with an empty
      * directory, it must hear from this node before it bootstraps. */
     BACKOFF_CLOSED_PORT_MS = 150,
@@ -216,7 +213,6 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     out->state = OUT_UP;
     out->attempts = 0;
     out->backoff_ms = 0;
-    out->lookup_ms = ATTEMPT_MS;
     out->logged[0] = '\0';
     rk_peer_source_connected(&out->source);
     services->metrics->peer_links_up++;
@@ -388,7 +384,7 @@ static void start(struct peer_out *out)
     }
     /* Names are looked up at each attempt, because containers move. */
     out->state = OUT_RESOLVING;
-    set_timer(out, out->lookup_ms);
+    set_timer(out, ATTEMPT_MS);
     out->resolving =
         rk_dns_start(services->reactor->base, address.host, address.port, on_resolved, out);
     if (out->resolving == NULL)
@@ -402,10 +398,9 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
     (void)what;
     if (out->state == OUT_WAITING)
         start(out);
-    else if (out->state == OUT_RESOLVING) {
-        if (out->lookup_ms < LOOKUP_MAX_MS) out->lookup_ms *= 2;
-        fail(out, "the DNS lookup has timed out");
-    } else if (out->state != OUT_UP)
+    else if (out->state == OUT_RESOLVING)
+        fail(out, "the DNS lookup has not finished yet");
+    else if (out->state != OUT_UP)
         fail(out, "no response within %d ms", (int)ATTEMPT_MS);
 }
 
@@ -440,7 +435,6 @@ static enum rk_status out_new(struct rk_peers *peers, const char *name,
     out->peers = peers;
     out->link = link;
     out->fd = -1;
-    out->lookup_ms = ATTEMPT_MS;
     (void)snprintf(out->node.name, sizeof(out->node.name), "%s", name);
     for (uint32_t i = 0; i < config->node_count; i++)
         if (strcmp(config->nodes[i].name, name) == 0)

@@ -67,7 +67,6 @@ struct peer_out {
     char tls_reason[160];
     struct peer_source source;
     struct rk_host_hello hello; /* from the first response on */
-    uint32_t lookup_ms;         /* the time limit of the next DNS lookup */
 };
 
 /* A connection that a peer made; receives only. */
