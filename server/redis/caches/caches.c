@@ -113,6 +113,8 @@ static void call_end(struct rk_cache_call *call)
         if (call->parts[i].eval != 0) rk_redis_forget(caches->redis, call->parts[i].eval);
         if (call->parts[i].round != NULL) rk_cache_tags_abandon(&call->parts[i]);
     }
+    for (uint32_t i = 0; i < call->clock_count; i++)
+        if (call->clocks[i].eval != 0) rk_redis_forget(caches->redis, call->clocks[i].eval);
     if (call->attempt.part.eval != 0)
         rk_redis_forget(caches->redis, call->attempt.part.eval);
     if (call->scan != 0) rk_redis_forget(caches->redis, call->scan);
@@ -450,7 +452,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_init(&caches->keys[i]);
     rk_buf_init(&caches->text);
-    rk_buf_init(&caches->reclaim.due);
+    rk_map_init(&caches->reclaim.tasks);
     rk_cache_figures_init(caches);
     rk_cache_usage_init(caches);
     rk_caches_index_init(caches);
@@ -469,6 +471,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
         is_whole ? rk_lru_init(&caches->lru, options->lru_bytes) : RK_ENOMEM;
     if (status == RK_OK) status = rk_cache_figures_open(caches);
     if (status == RK_OK) status = rk_cache_clears_open(caches);
+    if (status == RK_OK) status = rk_cache_reclaim_open(caches);
     rk_caches_settings_open(caches);
     if (status == RK_OK) status = rk_caches_bus_open(caches);
     if (status != RK_OK) {
@@ -516,7 +519,7 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     for (uint32_t i = 0; i < sizeof(caches->keys) / sizeof(caches->keys[0]); i++)
         rk_buf_fini(&caches->keys[i]);
     rk_buf_fini(&caches->text);
-    rk_buf_fini(&caches->reclaim.due);
+    rk_cache_reclaim_close(caches);
     rk_free(caches->node);
     rk_free(caches->prefix);
     rk_free(caches->channel);

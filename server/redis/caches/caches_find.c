@@ -41,7 +41,8 @@ static void find_answer(struct rk_cache_call *call)
         return;
     }
     struct rk_reply reply = {.document = {rk_buf_slice(out), RK_ENCODING_JSON},
-                             .after = rk_slice_of_string(after)};
+                             .after = rk_slice_of_string(after),
+                             .count = rk_cache_is_reclaim(call) ? call->removed : 0};
     rk_cache_call_answer(call, &reply);
 }
 
@@ -55,6 +56,7 @@ static void on_shown(void *context, const struct rk_redis_result *result)
     if (rk_cache_tags_intercept(part, result, show)) return;
     if (rk_cache_part_came(part, result)) {
         part->position = rk_cache_reply_number(result->reply, VERSION);
+        part->call->removed += part->position == 0;
         part->token = rk_cache_reply_number(result->reply, SIZE);
         part->busy_ms = rk_cache_reply_number(result->reply, TTL);
     }
@@ -65,26 +67,33 @@ static void show(struct rk_cache_part *part)
 {
     struct rk_redis_caches *caches = part->call->caches;
     const struct rk_slice args[] = {[RK_SHOW_ENTRY_VERDICT] = rk_cache_verdict(part)};
-    (void)rk_caches_key(caches, 0, rk_cache_call_cache(part->call), part->key, "");
-    (void)rk_caches_key(caches, 1, rk_cache_call_cache(part->call), part->key, ":fill");
+    (void)rk_caches_key(caches, 0, rk_cache_part_cache(part), part->key, "");
+    (void)rk_caches_key(caches, 1, rk_cache_part_cache(part), part->key, ":fill");
     (void)rk_cache_part_eval(part, &caches->show, 2, args, RK_SHOW_ENTRY_END, on_shown);
 }
 
 /* --- which keys there are ------------------------------------------------------------ */
 
-static bool take_key(struct rk_cache_call *call, struct rk_slice text)
+static bool matches(struct rk_cache_part *out, struct rk_slice text)
 {
     bool is_entry = false;
-    struct rk_slice key = rk_cache_scan_key(call, text, &is_entry);
-    if (key.size == 0 || !is_entry || !rk_name_contains(key, call->request.contains))
+    out->key = rk_cache_scan_key(out->call, text, &is_entry);
+    return out->key.size != 0 && is_entry &&
+           rk_name_contains(out->key, out->call->request.contains);
+}
+
+static bool take_key(struct rk_cache_call *call, struct rk_slice text)
+{
+    struct rk_cache_part part = {.call = call};
+    if (!(rk_cache_is_reclaim(call) ? rk_cache_reclaim_selects : matches)(&part, text))
         return true;
     struct rk_cache_part *parts =
         rk_realloc_array(call->batch, call->part_count + 1, sizeof(*parts));
     if (parts == NULL) return false;
     call->batch = call->parts = parts;
-    parts[call->part_count] =
-        (struct rk_cache_part){.call = call, .key = rk_arena_copy(&call->arena, key)};
-    return parts[call->part_count++].key.size != 0;
+    part.key = rk_arena_copy(&call->arena, part.key);
+    parts[call->part_count++] = part;
+    return part.key.size != 0;
 }
 
 static void on_page(void *context, const struct rk_redis_result *result)
@@ -112,7 +121,7 @@ void rk_cache_find_done(struct rk_cache_call *call)
     } else {
         call->has_shown = true;
         for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++)
-            show(&call->parts[i]);
+            (call->parts[i].emptied_us != 0 ? rk_cache_reclaim_tag : show)(&call->parts[i]);
     }
     if (call->open_count == 0) rk_cache_call_check(call);
 }

@@ -3,12 +3,13 @@
  * caches.c life, calls and their answers; caches_script.c what scripts are given and say;
  * caches_eval.c their sending; caches_read.c get and filling; caches_put.c put;
  * caches_write.c delete, touch, add; caches_tags.c tags;
- * caches_reclaim.c the memory of invalidated tags; caches_scan.c invalidate; caches_clear.c
- * the same in a large Redis; caches_rules.c the writing of its rules; caches_index.c the
- * node's index of keys; caches_barrier.c the check that it is current; caches_find.c the
- * search for keys; caches_figures.c numbers of caches; caches_count.c the walk over their
- * entries; caches_bus.c invalidations and ticks; caches_settings.c settings;
- * caches_attempt.c retries of requests with many commands. Nothing else includes it. */
+ * caches_reclaim.c the memory of invalid entries and unused tags; caches_scan.c invalidate;
+ * caches_clear.c the same in a large Redis; caches_rules.c the writing of its rules;
+ * caches_index.c the node's index of keys; caches_barrier.c the check that it is current;
+ * caches_find.c the search for keys; caches_figures.c numbers of caches; caches_count.c the
+ * walk over their entries; caches_bus.c invalidations and ticks; caches_settings.c
+ * settings; caches_attempt.c retries of requests with many commands. Nothing else includes
+ * it. */
 #ifndef RK_REDIS_CACHES_INTERNAL_H
 #define RK_REDIS_CACHES_INTERNAL_H
 
@@ -45,6 +46,9 @@ struct rk_cache_part {
     struct rk_slice verdict; /* in the call's arena; see lua/caches/cache_tags.lua */
     struct rk_slice tags;    /* of a put, likewise */
     uint64_t invalidated_us; /* the last invalidation of any of those */
+    /* In a pass of caches_reclaim.c, which covers several caches. */
+    struct rk_slice cache;
+    uint64_t emptied_us; /* not 0: the key is a tag's name */
 };
 
 typedef void rk_cache_step(struct rk_cache_part *part);
@@ -116,11 +120,15 @@ struct rk_cache_clears {
 enum { RK_CACHE_CURSOR_SIZE = 48 }; /* of cache.find */
 
 struct rk_cache_reclaim {
-    struct rk_buf due; /* the names of the caches that wait for a pass, as blobs */
-    uint8_t cache[RK_NAME_MAX], after[RK_CACHE_CURSOR_SIZE];
-    size_t cache_size, after_size; /* after_size is 0 between passes */
-    uint64_t next_ms;
-    bool is_in_flight;
+    struct rk_redis_script script, tag_free;
+    char key[RK_REDIS_OWN_KEY_SIZE]; /* of the tasks */
+    struct rk_map tasks; /* of the current pass, in the arena; empty: there is none */
+    struct rk_arena arena;
+    uint8_t after[RK_CACHE_CURSOR_SIZE];
+    size_t after_size;
+    uint64_t masters_seen, next_ms;
+    uint64_t poll_id;  /* the command that reads the tasks, or 0 */
+    bool is_in_flight; /* a page */
 };
 
 struct rk_cache_barrier_part {
@@ -231,7 +239,14 @@ struct rk_cache_call {
     bool has_read_maps; /* the masters have confirmed that there is no further one */
     bool is_confirmed;  /* the replicas of every master have been asked to confirm */
     bool has_sent_settings;
-    bool has_shown; /* cache.find: the keys are known, and what they hold is asked */
+    bool needs_reclaim; /* it has yet to store its task: see caches_reclaim.c */
+    uint64_t
+        emptied_us; /* the earliest clock of the masters when it began to empty the cache */
+    struct rk_cache_part
+        *clocks; /* of an invalidation of tags: one per master, in the arena */
+    uint32_t clock_count;
+    uint64_t latest_us; /* of those */
+    bool has_shown;     /* cache.find: the keys are known, and what they hold is asked */
 };
 
 /* What calls did to a cache. */
@@ -432,7 +447,8 @@ struct rk_slice rk_cache_number(struct rk_cache_number *out, uint64_t value);
 /* The time of the grant, or false: the request's token is none of this key and history. */
 bool rk_cache_token_time(const struct rk_cache_call *call, uint64_t *out);
 /* What a script answered: its n-th element. */
-uint64_t rk_cache_reply_number(const struct redisReply *reply, size_t at);      /* or 0 */
+uint64_t rk_cache_reply_number(const struct redisReply *reply, size_t at); /* or 0 */
+uint64_t rk_cache_reply_time_us(const struct redisReply *reply);           /* of TIME */
 struct rk_slice rk_cache_reply_text(const struct redisReply *reply, size_t at); /* or "" */
 /* Whether its first element is this word. */
 bool rk_cache_reply_is(const struct redisReply *reply, const char *word);
@@ -607,10 +623,26 @@ bool rk_cache_rules_continue(struct rk_cache_call *call);
 void rk_cache_rules_leave(struct rk_cache_call *call); /* may be called for any call */
 
 /* caches_reclaim.c */
-/* A tag of the cache was invalidated. */
-void rk_cache_reclaim_note(struct rk_redis_caches *caches, struct rk_slice cache);
+enum rk_status rk_cache_reclaim_open(struct rk_redis_caches *caches);
+void rk_cache_reclaim_close(struct rk_redis_caches *caches);
+/* The last step of a request with needs_reclaim. True: a command is in flight. */
+bool rk_cache_reclaim_store(struct rk_cache_call *call);
+/* Whether the pass visits this Redis key. If so, it sets the part's cache, key and
+ * emptied_us. The key is lent from caches->text. */
+bool rk_cache_reclaim_selects(struct rk_cache_part *out, struct rk_slice text);
+void rk_cache_reclaim_tag(struct rk_cache_part *part); /* frees it unless it is in use */
 void rk_cache_reclaim_run(struct rk_redis_caches *caches, uint64_t now_ms);
 void rk_cache_reclaim_found(struct rk_redis_caches *caches, const struct rk_reply *reply);
+
+static inline bool rk_cache_is_reclaim(const struct rk_cache_call *call)
+{
+    return call->number == RK_CACHE_RECLAIM_NUMBER;
+}
+
+static inline struct rk_slice rk_cache_part_cache(const struct rk_cache_part *part)
+{
+    return rk_cache_is_reclaim(part->call) ? part->cache : rk_cache_call_cache(part->call);
+}
 
 /* caches_find.c */
 void rk_cache_find_start(struct rk_cache_call *call);

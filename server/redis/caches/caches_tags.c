@@ -106,7 +106,7 @@ static bool command_send(struct tag_command *command, struct rk_redis_tag tag,
     struct rk_cache_call *call = part->call;
     struct rk_redis_caches *caches = call->caches;
     struct rk_slice entry =
-        rk_caches_key(caches, 1, rk_cache_call_cache(call), part->key, "");
+        rk_caches_key(caches, 1, rk_cache_part_cache(part), part->key, "");
     rk_buf_reset(&caches->keys[0]);
     rk_redis_tag_key(&caches->keys[0], entry, tag);
     if (caches->keys[0].is_failed || caches->keys[1].is_failed) {
@@ -195,25 +195,65 @@ static void on_invalidated(void *context, const struct rk_redis_result *result)
     struct rk_cache_call *call = part->call;
     if (rk_cache_change_came(part, result)) {
         call->has_done = true;
+        if (rk_cache_reply_number(result->reply, 2) != 0) call->needs_reclaim = true;
         part->position = rk_cache_reply_number(result->reply, 1);
         rk_lru_invalidate_tag(&call->caches->lru, rk_cache_call_cache(call), part->key);
     }
     rk_cache_call_check(call);
 }
 
-void rk_cache_tags_invalidate(struct rk_cache_call *call)
+static void invalidations_send(struct rk_cache_call *call)
 {
     struct rk_redis_caches *caches = call->caches;
+    struct rk_cache_number latest;
     for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++) {
         struct rk_cache_part *part = &call->parts[i];
-        struct rk_slice args[RK_CHANGE_END] = {{0}};
+        struct rk_slice args[RK_TAG_INVALIDATE_END] = {
+            [RK_TAG_INVALIDATE_LATEST_US] = rk_cache_number(&latest, call->latest_us)};
         (void)rk_caches_key(caches, 0, rk_cache_call_cache(call), part->key,
                             RK_REDIS_TAG_SUFFIX);
         rk_caches_request_key(call, 1, ":request:");
-        (void)rk_cache_change_eval(part, &caches->tag_invalidate, 2, args, RK_CHANGE_END,
-                                   on_invalidated);
+        (void)rk_cache_change_eval(part, &caches->tag_invalidate, 2, args,
+                                   RK_TAG_INVALIDATE_END, on_invalidated);
     }
     rk_cache_call_check(call);
+}
+
+static void on_clock(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_part *part = context;
+    struct rk_cache_call *call = part->call;
+    part->eval = 0;
+    if (result->status == RK_OK && rk_cache_reply_time_us(result->reply) > call->latest_us)
+        call->latest_us = rk_cache_reply_time_us(result->reply);
+    if (--call->open_count == 0) invalidations_send(call);
+}
+
+/* A fill token is a time on the master of its entry, which can be ahead of the tag's. So
+ * the invalidation takes the latest clock of all masters. One that fails is left out,
+ * because it must not keep the entries of the others valid. */
+void rk_cache_tags_invalidate(struct rk_cache_call *call)
+{
+    enum { CLOCK_DEADLINE_MS = 500 };
+    struct rk_redis *redis = call->caches->redis;
+    const struct rk_slice time = RK_SLICE_LITERAL("TIME");
+    uint32_t count = rk_redis_node_count(redis);
+    if (count > 1)
+        call->clocks = rk_arena_calloc(&call->arena, count, sizeof(*call->clocks));
+    for (uint32_t i = 0; call->clocks != NULL && i < count; i++) {
+        struct rk_cache_part *part = &call->clocks[call->clock_count++];
+        const struct rk_redis_ask ask = {.done = on_clock,
+                                         .context = part,
+                                         .deadline_ms = CLOCK_DEADLINE_MS,
+                                         .may_repeat = true,
+                                         .is_optional = true,
+                                         .node = i + 1};
+        part->call = call;
+        part->eval = rk_redis_send(
+            redis, &(struct rk_redis_command){.args = &time, .arg_count = 1, .ask = ask});
+        call->open_count += part->eval != 0;
+    }
+    if (call->open_count == 0) invalidations_send(call);
 }
 
 /* The position covers every group, so that the caller's next read skips older copies. */
@@ -221,6 +261,7 @@ void rk_cache_tags_invalidated(struct rk_cache_call *call)
 {
     const struct rk_redis_caches_io *io = &call->caches->io;
     struct rk_reply reply = {.ok = true, .is_bulk = true, .position_group = 1};
+    if (rk_cache_reclaim_store(call)) return;
     for (uint32_t i = 0; i < call->part_count; i++)
         if (call->parts[i].position > reply.position_index)
             reply.position_index = call->parts[i].position;

@@ -29,7 +29,6 @@ bool rk_redis_greet(struct rk_redis_link *link)
     link->kind = redis->url->kind;
     link->headroom = (struct rk_redis_headroom){.is_reading = false};
     link->server.run_id[0] = link->server.fsync[0] = '\0';
-    link->server.is_aof_incomplete = false;
     link->server.hides_maxmemory = true;
     rk_redis_link_address(link->server.address, sizeof(link->server.address), link);
     if (is_said && !link->role->is_data &&
@@ -110,6 +109,33 @@ void rk_redis_guide_fail(struct rk_redis_link *link, const char *error)
         rk_redis_link_fail(link, "%.200s", error);
 }
 
+static bool is_set(struct rk_slice info, const char *name)
+{
+    return rk_slice_is_equal(rk_redis_info_field(info, name), RK_SLICE_LITERAL("1"));
+}
+
+/* The append-only file is incomplete until the first rewrite after it was turned on, or
+ * after a replica's full synchronization. INFO reports that rewrite like any other, so a
+ * rewrite is harmless only if the node has seen this master without one. A promotion
+ * changes the replication ID, unlike the run ID. On a connection that stays up, only a
+ * master's first replica changes it. */
+static void take_aof(struct rk_redis_link *link, struct rk_slice info)
+{
+    struct rk_redis_server *server = &link->server;
+    struct rk_slice replid = rk_redis_info_field(info, "master_replid");
+    bool is_rewriting =
+        is_set(info, "aof_rewrite_in_progress") || is_set(info, "aof_rewrite_scheduled");
+    bool was_complete =
+        link->state == LINK_UP
+            ? server->is_aof && !server->is_aof_incomplete
+            : rk_slice_is_equal(replid, rk_slice_of_string(link->durable_replid));
+    server->is_aof = is_set(info, "aof_enabled");
+    server->is_aof_incomplete = is_rewriting && !was_complete;
+    bool is_durable = server->is_aof && !server->is_aof_incomplete && !link->is_replica;
+    (void)snprintf(link->durable_replid, sizeof(link->durable_replid), "%.*s",
+                   is_durable ? (int)replid.size : 0, (const char *)replid.data);
+}
+
 static void take_mode(struct rk_redis_link *link, const struct redisReply *reply)
 {
     bool is_replica, is_loading;
@@ -126,6 +152,7 @@ static void take_info(struct rk_redis_link *link, const struct redisReply *reply
     rk_redis_read_info(server, rk_redis_text(reply), &link->is_replica, &is_loading);
     rk_redis_headroom_read_info(link, rk_redis_text(reply));
     rk_redis_replicas_read_info(link, rk_redis_text(reply));
+    take_aof(link, rk_redis_text(reply));
     enum rk_redis_kind kind = kind_of(rk_redis_text(reply));
     if (is_loading) {
         rk_redis_link_fail(link, "LOADING: Redis is loading its dataset");
@@ -179,21 +206,6 @@ static void take_node_timeout(struct rk_redis_link *link, const struct redisRepl
             (uint32_t)strtoul((const char *)digits.data, NULL, 10);
 }
 
-static bool is_set(struct rk_slice info, const char *name)
-{
-    return rk_slice_is_equal(rk_redis_info_field(info, name), RK_SLICE_LITERAL("1"));
-}
-
-/* INFO reports the first rewrite like any other, so the node must have seen the change. */
-static void take_aof(struct rk_redis_server *server, struct rk_slice info)
-{
-    bool is_rewriting =
-        is_set(info, "aof_rewrite_in_progress") || is_set(info, "aof_rewrite_scheduled");
-    server->is_aof_incomplete =
-        (!server->is_aof || server->is_aof_incomplete) && is_rewriting;
-    server->is_aof = is_set(info, "aof_enabled");
-}
-
 /* While it serves: who it is and whose data it follows stay as they were found, since they
  * are compared with what they were at the last connection. */
 static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *call,
@@ -223,11 +235,9 @@ static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *c
     link->headroom.read_us = rk_redis_now();
     link->server.key_count = fresh.key_count;
     link->server.replicas = fresh.replicas;
-    take_aof(&link->server, rk_redis_text(reply));
+    take_aof(link, rk_redis_text(reply));
     if (rk_redis_link_judge(link)) rk_redis_drain_queue(link->redis);
-    if (!link->is_replica) return;
-    rk_redis_ask_guide(link->redis);
-    rk_redis_link_fail(link, "the server is a replica, not a master");
+    if (link->is_replica) rk_redis_master_demoted(link);
 }
 
 static void take_role(struct rk_redis_link *link, const struct redisReply *reply)

@@ -589,7 +589,9 @@ void rk_redis_link_timer(struct rk_redis_link *link, uint64_t now)
     switch (link->state) {
     case LINK_OFF: break;
     case LINK_RESTING: rk_redis_link_begin(link); break;
-    case LINK_RESOLVING: rk_redis_link_lookup_expired(link); break;
+    case LINK_RESOLVING:
+        rk_redis_link_fail(link, "the DNS lookup has not finished yet");
+        break;
     case LINK_CONNECTING:
         if (!rk_redis_link_try_next(link)) rk_redis_link_fail(link, "connection timed out");
         break;

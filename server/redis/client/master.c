@@ -20,12 +20,17 @@ static void note_process(struct rk_redis_link *link)
     link->redis->masters_seen++;
 }
 
+void rk_redis_master_demoted(struct rk_redis_link *link)
+{
+    rk_redis_ask_guide(link->redis);
+    rk_redis_link_fail(link, "the server is a replica, not a master");
+}
+
 static void up(struct rk_redis_link *link)
 {
     struct rk_redis *redis = link->redis;
     if (link->is_replica) {
-        rk_redis_ask_guide(redis);
-        rk_redis_link_fail(link, "the server is a replica, not a master");
+        rk_redis_master_demoted(link);
         return;
     }
     note_process(link);

@@ -50,10 +50,10 @@ struct rk_redis_server {
     uint64_t key_count;   /* of database 0; 0 if it may not be read */
     uint32_t replicas;    /* connected to it */
     bool is_valkey;
-    bool scripts_lack_info; /* but connections have it; see rk_redis_note_scripts */
-    bool hides_maxmemory;   /* `maxmemory` is that of rk_redis_options instead */
-    bool is_aof;            /* appendonly yes; false, too, if it may not be read */
-    bool is_aof_incomplete; /* it was turned on, and its first rewrite has not finished */
+    bool scripts_lack_info;      /* but connections have it; see rk_redis_note_scripts */
+    bool hides_maxmemory;        /* `maxmemory` is that of rk_redis_options instead */
+    bool is_aof;                 /* appendonly yes; false, too, if it may not be read */
+    bool is_aof_incomplete;      /* a rewrite runs that may be its first */
     bool skips_fsync_in_rewrite; /* no-appendfsync-on-rewrite yes */
 };
 

@@ -169,7 +169,6 @@ struct rk_redis_link {
     uint64_t epoch;    /* counts connections: told apart within callbacks */
     uint64_t backoff_us;
     struct rk_dns_lookup *lookup; /* while resolving */
-    uint64_t lookup_us; /* the time limit of the next lookup; 0: that of an attempt */
     struct sockaddr_storage addresses[LINK_ADDRESSES_MAX];
     uint32_t address_count;
     uint32_t address_at;
@@ -220,6 +219,8 @@ struct rk_redis_link {
     struct rk_redis_server server;
     char
         run_before[sizeof(((struct rk_redis_server *)0)->run_id)]; /* when it was up last */
+    /* The history that it last saw on a master with a complete append-only file. */
+    char durable_replid[sizeof(((struct rk_redis_server *)0)->replid)];
     bool is_replica;
     bool is_cluster_down; /* its last response to a command with a key said so */
     bool lacks_replicas;  /* its last WAIT found fewer than are required */
@@ -445,7 +446,6 @@ static inline struct rk_redis_lane *rk_redis_lane_of(struct rk_redis_link *link,
 void rk_redis_link_begin(struct rk_redis_link *link);
 /* Another address of the name, while connecting; false: there is none. */
 bool rk_redis_link_try_next(struct rk_redis_link *link);
-void rk_redis_link_lookup_expired(struct rk_redis_link *link);
 /* Ends the connection or the attempt at one; calls are left alone. */
 void rk_redis_link_close(struct rk_redis_link *link);
 /* Greeted: commands may leave. */
@@ -483,6 +483,8 @@ void rk_redis_tls_reason(char *out, size_t size, struct bufferevent *bev, bool *
 
 /* master.c */
 extern const struct link_role rk_redis_master_role;
+/* Ends the connection to a server that has turned out to be a replica. */
+void rk_redis_master_demoted(struct rk_redis_link *link);
 
 /* pubsub.c */
 extern const struct link_role rk_redis_pubsub_role;

@@ -10,12 +10,16 @@
 enum {
     RESPONSIVE_LAG_S = 1, /* a replica acknowledges once per second */
     SILENCE_MS = 5000,
+    SAMPLE_GAP_US = SECOND_US / 2,
     STOCK_NODE_TIMEOUT_MS = 15000,
     STOCK_DOWN_AFTER_MS = 30000,
     /* The master's `lag` is in whole seconds, and Redis starts its own timeout later. */
     NODE_TIMEOUT_MARGIN_MS = 2000,
     LINE_SIZE = RK_REDIS_HOST_MAX + 128,
 };
+
+_Static_assert((OFFSET_SAMPLES_MAX - 1) * SAMPLE_GAP_US > SILENCE_MS * 1000,
+               "the samples reach back far enough");
 
 /* One line "slaveN:ip=...,port=...,state=...,offset=...,lag=..." of INFO. */
 struct report {
@@ -106,13 +110,32 @@ uint32_t rk_redis_replicas_required(const struct rk_redis_link *master)
     return replicas->linked_count > count ? replicas->linked_count : count;
 }
 
+/* Records the master's offset, and returns the one that it had SILENCE_MS ago, or 0. */
+static uint64_t offset_sample(struct rk_redis_replicas *replicas, uint64_t offset,
+                              uint64_t now)
+{
+    struct rk_redis_offset_sample *samples = replicas->samples;
+    if (offset < samples[0].offset) /* it has restarted */
+        memset(samples, 0, sizeof(replicas->samples));
+    if (now - samples[0].at_us >= SAMPLE_GAP_US) {
+        memmove(samples + 1, samples, sizeof(replicas->samples) - sizeof(*samples));
+        samples[0] = (struct rk_redis_offset_sample){now, offset};
+    }
+    for (uint32_t i = 0; i < OFFSET_SAMPLES_MAX; i++)
+        if (now - samples[i].at_us >= (uint64_t)SILENCE_MS * 1000) return samples[i].offset;
+    return 0;
+}
+
 void rk_redis_replicas_read_info(struct rk_redis_link *master, struct rk_slice info)
 {
     struct rk_redis_replicas *replicas = &master->replicas;
-    bool has_stream = number_of(rk_redis_info_field(info, "master_repl_offset")) != 0;
-    uint64_t now = rk_redis_now();
+    uint64_t offset = number_of(rk_redis_info_field(info, "master_repl_offset"));
+    uint64_t now = rk_redis_now(), offset_min = 0;
     struct report report;
-    if (master->redis->url->kind == RK_REDIS_SINGLE) replicas->counted_count = 0;
+    if (master->redis->url->kind == RK_REDIS_SINGLE) {
+        replicas->counted_count = 0;
+        offset_min = offset_sample(replicas, offset, now);
+    }
     for (uint32_t i = 0; i < replicas->counted_count; i++)
         replicas->counted[i].is_responsive = false;
     replicas->responsive_count = 0;
@@ -120,10 +143,10 @@ void rk_redis_replicas_read_info(struct rk_redis_link *master, struct rk_slice i
     for (uint32_t i = 0; i < REPLICAS_MAX && report_read(&report, info, i); i++) {
         /* A replica that still loads its snapshot is listed as online, without an offset.
          */
-        if (report.is_online && (report.offset != 0 || !has_stream))
-            note_online(master, &report, now);
-        else
+        if (!report.is_online || (report.offset == 0 && offset != 0))
             replicas->is_syncing = true;
+        else if (report.offset >= offset_min)
+            note_online(master, &report, now);
     }
     for (uint32_t i = replicas->counted_count; i > 0 && !has_sentinels(master); i--)
         if (now - replicas->counted[i - 1].heard_us >= silence_limit_us(master))
@@ -149,18 +172,37 @@ static bool is_linked_to(const struct redisReply *listed,
            number_of(rk_redis_field(listed, "master-port")) == master->port;
 }
 
+/* A Sentinel that monitors a host name lists a former master twice: by name and by address.
+ */
+static uint32_t linked_count_of(const struct redisReply *list,
+                                const struct rk_redis_link *master)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < list->elements; i++) {
+        struct rk_slice run_id = rk_redis_field(list->element[i], "runid");
+        bool is_counted = is_linked_to(list->element[i], master);
+        for (size_t k = 0; is_counted && k < i; k++)
+            is_counted =
+                !is_linked_to(list->element[k], master) ||
+                !rk_slice_is_equal(rk_redis_field(list->element[k], "runid"), run_id);
+        count += is_counted;
+    }
+    return count;
+}
+
 /* A Sentinel reports no down time for a replica that has not linked since its start, and
- * omits one with `replica-announced no`, although it can promote both. The master's last
- * contact stands in for that time. */
+ * omits one with `replica-announced no`, although it can promote both. It can also know a
+ * replica by another address than the master does. The master's last contact stands in for
+ * that time. All replicas of a master have the same down-after-milliseconds. */
 static bool votes_out(const struct redisReply *list, struct rk_redis_replica *replica)
 {
     for (size_t i = 0; i < list->elements; i++) {
         const struct redisReply *listed = list->element[i];
+        replica->down_after_ms =
+            number_of(rk_redis_field(listed, "down-after-milliseconds"));
         if (replica->id != rk_hash_seeded(rk_redis_field(listed, "ip"),
                                           number_of(rk_redis_field(listed, "port"))))
             continue;
-        replica->down_after_ms =
-            number_of(rk_redis_field(listed, "down-after-milliseconds"));
         struct rk_slice down_time = rk_redis_field(listed, "master-link-down-time");
         if (has_given_up(listed)) return true;
         if (down_time.size == 0 || down_time.data[0] != '-') return false;
@@ -195,9 +237,7 @@ void rk_redis_replicas_read_sentinel(struct rk_redis_link *sentinel,
         redis->sentinel_total != 0 ? redis->sentinel_total : redis->url->address_count;
     replicas->is_unlisted = reply->type != REDIS_REPLY_ARRAY;
     if (replicas->is_unlisted) return;
-    replicas->linked_count = 0;
-    for (size_t i = 0; i < reply->elements; i++)
-        replicas->linked_count += is_linked_to(reply->element[i], master);
+    replicas->linked_count = linked_count_of(reply, master);
     for (uint32_t i = replicas->counted_count; i > 0; i--) {
         struct rk_redis_replica *replica = &replicas->counted[i - 1];
         bool is_out = votes_out(reply, replica);
@@ -210,10 +250,13 @@ void rk_redis_replicas_describe(char out[RK_REDIS_TEXT_MAX],
                                 const struct rk_redis_link *master)
 {
     static const char *const remedies[] = {
-        [RK_REDIS_SINGLE] = "it disconnects or has been silent for 5 s",
-        [RK_REDIS_SENTINEL] = ("most Sentinels report it down; lower "
-                               "down-after-milliseconds for shorter pauses"),
-        [RK_REDIS_CLUSTER] = "cluster-node-timeout passes; lower that for shorter pauses",
+        [RK_REDIS_SINGLE] = "it disconnects or is 5 s behind",
+        [RK_REDIS_SENTINEL] =
+            ("most Sentinels report it down; lower "
+             "down-after-milliseconds and repl-timeout for shorter pauses"),
+        [RK_REDIS_CLUSTER] =
+            ("it times out; lower cluster-node-timeout and repl-timeout for "
+             "shorter pauses"),
     };
     const struct rk_redis_url *url = master->redis->url;
     if (url->wait != RK_REDIS_WAIT_ALL)
@@ -230,7 +273,7 @@ void rk_redis_replicas_describe(char out[RK_REDIS_TEXT_MAX],
     else
         (void)snprintf(
             out, RK_REDIS_TEXT_MAX,
-            "a replica of Redis at %.80s does not respond, so writes pause until "
+            "a replica of Redis at %.76s does not respond, so writes pause until "
             "it does, or %s",
             master->server.address,
             master->replicas.is_unlisted

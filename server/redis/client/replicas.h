@@ -8,7 +8,7 @@
  *   Sentinel   a majority of the Sentinels name this master, and report the replica as down
  *              or as unlinked for down-after-milliseconds
  *   Cluster    it has been silent for cluster-node-timeout, which also sets its `fail` flag
- *   otherwise  it disconnects, or has been silent for 5 s
+ *   otherwise  it disconnects, has been silent for 5 s, or lacks a write that is 5 s old
  *
  * Private to server/redis/client. */
 #ifndef RK_REDIS_REPLICAS_H
@@ -18,7 +18,16 @@
 
 struct rk_redis_link;
 
-enum { REPLICAS_MAX = 32, REPLICA_VOTES_MAX = RK_REDIS_ADDRESSES_MAX + 1 };
+enum {
+    REPLICAS_MAX = 32,
+    REPLICA_VOTES_MAX = RK_REDIS_ADDRESSES_MAX + 1,
+    OFFSET_SAMPLES_MAX = 16,
+};
+
+/* How far the master's replication stream had come at some time. */
+struct rk_redis_offset_sample {
+    uint64_t at_us, offset;
+};
 
 struct rk_redis_replica {
     uint64_t id;            /* a hash of the address that the master reports */
@@ -37,6 +46,7 @@ struct rk_redis_replicas {
     /* The replicas that the last Sentinel saw linked to this master. A node that connects
      * during a failover learns of the promoted one only from this. */
     uint32_t linked_count;
+    struct rk_redis_offset_sample samples[OFFSET_SAMPLES_MAX]; /* newest first; 0: none */
     uint32_t node_timeout_ms; /* cluster-node-timeout; 0: unknown */
     bool is_syncing;          /* a replica is connected, but not online yet */
     bool is_unlisted;         /* the last Sentinel has rejected SENTINEL REPLICAS */

@@ -66,7 +66,7 @@ void rk_redis_wait_probe(struct rk_redis_link *link, uint64_t now)
     link->probe_us = now + SECOND_US;
     if (link->is_leaving) return;
     /* A server that has hidden its run ID allows no INFO. */
-    if (waits_for_all(link) && link->server.run_id[0] != '\0')
+    if (link->server.run_id[0] != '\0')
         (void)rk_redis_link_say(link, CALL_REPLICATION, 2,
                                 (const char *const[]){"INFO", "replication"});
     if (required != 0 && link->wait_count == 0)
@@ -132,6 +132,18 @@ static bool is_rejection(const struct redisReply *reply)
             rk_slice_has_prefix(rk_redis_text(reply), RK_SLICE_LITERAL("NOPERM")));
 }
 
+/* The server has become a replica without closing the connection, as after FAILOVER. */
+static bool shows_replica(const struct rk_redis_call *call, const struct redisReply *reply)
+{
+    if (call->kind == CALL_REPLICATION)
+        return rk_redis_is_text(reply) &&
+               rk_slice_is_equal(rk_redis_info_field(rk_redis_text(reply), "role"),
+                                 RK_SLICE_LITERAL("slave"));
+    return reply->type == REDIS_REPLY_ERROR &&
+           rk_slice_has_prefix(rk_redis_text(reply),
+                               RK_SLICE_LITERAL("ERR WAIT cannot be used with"));
+}
+
 static void take_count(struct rk_redis_link *link, const struct rk_redis_call *wait,
                        int32_t replicas)
 {
@@ -150,7 +162,9 @@ static void take_count(struct rk_redis_link *link, const struct rk_redis_call *w
 void rk_redis_wait_read(struct rk_redis_link *link, const struct rk_redis_call *call,
                         const struct redisReply *reply)
 {
-    if (call->kind == CALL_MARKER) {
+    if (shows_replica(call, reply)) {
+        rk_redis_master_demoted(link);
+    } else if (call->kind == CALL_MARKER) {
         link->marker = result_of(reply);
     } else if (call->kind == CALL_REPLICATION) {
         if (rk_redis_is_text(reply))

@@ -7,6 +7,8 @@
 
 /* After the key prefix: the invalidations whose entries have yet to be deleted. */
 #define RK_REDIS_CLEAR_TASKS "{cache:names}:clears"
+/* Likewise: the caches with invalid entries or unused tags. */
+#define RK_REDIS_RECLAIM_TASKS "{cache:names}:reclaims"
 
 void rk_redis_name_escape(struct rk_buf *out, struct rk_slice name);
 /* RK_EINVAL: not what escape makes; out is as it was. */

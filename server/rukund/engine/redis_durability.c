@@ -130,25 +130,29 @@ static const char *problem_of(const struct rk_redis_durability *durability,
     bool knows_aof = server->run_id[0] != '\0' || server->fsync[0] != '\0';
     if (has_restarted_without_aof(durability, server))
         return "Redis has restarted without its append-only file. Set appendonly yes and "
-               "appendfsync always in its configuration file, and restart it. Do not use "
+               "appendfsync always in its file or command line, and restart it. Do not use "
                "CONFIG SET, which would overwrite the file that has the data";
     if (knows_aof && !server->is_aof)
         return "Redis can lose writes. On masters and replicas, CONFIG SET appendonly yes "
-               "and appendfsync always, wait for the rewrite, then run CONFIG REWRITE. "
-               "Editing the file and restarting empties Redis. To accept the risk, "
+               "and appendfsync always. Only after the rewrite, add both to their file or "
+               "command line: an earlier restart empties Redis. To accept the risk, "
                "set " WAIVER;
     if (server->fsync[0] == '\0')
-        return "cannot check that Redis has appendonly yes and appendfsync always. Give "
-               "its "
-               "user the permission +config|get. For a managed service, set " WAIVER;
+        return "cannot check that Redis has appendonly yes and appendfsync always, because "
+               "it "
+               "rejects CONFIG GET. Give its user +config|get. If the command is disabled, "
+               "as "
+               "in a managed service, check both yourself and set " WAIVER;
     if (strcmp(server->fsync, "always") != 0 || server->skips_fsync_in_rewrite)
         return "Redis can lose writes. On masters and replicas, CONFIG SET appendfsync "
-               "always and no-appendfsync-on-rewrite no, then run CONFIG REWRITE. To "
-               "accept "
-               "the risk, set " WAIVER;
+               "always and no-appendfsync-on-rewrite no, and add both to their file or "
+               "command "
+               "line. To accept the risk, set " WAIVER;
     if (server->is_aof_incomplete)
-        return "Redis is still writing its first append-only file. Wait for the rewrite, "
-               "and do not restart Redis meanwhile";
+        return "Redis is rewriting its append-only file, which can be incomplete after a "
+               "promotion or appendonly yes. Wait for the rewrite, and do not restart "
+               "Redis "
+               "meanwhile";
     return NULL;
 }
 

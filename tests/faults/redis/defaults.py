@@ -55,14 +55,14 @@ def doctor(node: Node) -> subprocess.CompletedProcess[str]:
 
 
 @contextlib.contextmanager
-def ordering(node: Node) -> Iterator[set[int]]:
+def ordering(node: Node, topic: str = "orders") -> Iterator[set[int]]:
     """Publishes orders in the background, and yields the acknowledged ones."""
     accepted: set[int] = set()
     stop = threading.Event()
 
     def run() -> None:
         for number in itertools.takewhile(lambda _: not stop.wait(0.01), itertools.count()):
-            if publish(node, number).status == 200:
+            if publish(node, number, topic).status == 200:
                 accepted.add(number)
     thread = threading.Thread(target=run)
     thread.start()

@@ -59,7 +59,7 @@ def test_the_upgrade_step_loses_nothing() -> None:
         fill(nodes.wait_ready()["n1"])
         node.extra = []
         node.restart()
-        await_reason(node, "Editing the file and restarting empties Redis")
+        await_reason(node, "an earlier restart empties Redis")
         redis("CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
         redis("CONFIG", "SET", "appendfsync", "always")
         redis("CONFIG", "SET", "appendonly", "yes")

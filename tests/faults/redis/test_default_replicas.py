@@ -50,7 +50,7 @@ def test_the_sentinels_decide_when_a_replica_stops_counting(fault: str, repair: 
         for sentinel in group.sentinels[1:]:
             sentinel("SENTINEL", "SET", group.name, "down-after-milliseconds", 600_000)
         getattr(group.data[1], fault)()
-        await_reason(node, "lower down-after-milliseconds")
+        await_reason(node, "lower down-after-milliseconds and repl-timeout")
         assert publish(node, 1, deadline_ms=8000).status == 503  # a minority is not enough
         group.sentinels[1]("SENTINEL", "SET", group.name, "down-after-milliseconds", 4000)
         assert publish(node, 2, deadline_ms=20_000).status == 200

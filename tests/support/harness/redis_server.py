@@ -402,8 +402,9 @@ class Sentinels(_Servers):
 
     name = "main"
 
-    def __init__(self, password=None, down_after_ms=2000, **options):
+    def __init__(self, password=None, down_after_ms=2000, host="127.0.0.1", **options):
         super().__init__()
+        self.host = host
         try:
             self._start(password, down_after_ms, options)
         except BaseException:
@@ -420,9 +421,11 @@ class Sentinels(_Servers):
             self.data.append(self._add(password=password, replicaof=f"127.0.0.1 {master.port}",
                                        **auth, **options))
         wait_until(lambda: master.info("connected_slaves") == "2", what="two replicas")
-        watch = [f"monitor {self.name} 127.0.0.1 {master.port} 2",
+        watch = [f"monitor {self.name} {self.host} {master.port} 2",
                  f"down-after-milliseconds {self.name} {down_after_ms}",
                  f"failover-timeout {self.name} 3000", f"parallel-syncs {self.name} 2"]
+        if self.host != "127.0.0.1":
+            watch[:0] = ["resolve-hostnames yes", "announce-hostnames yes"]
         if password is not None:
             watch.append(f"auth-pass {self.name} {password}")
         self.sentinels = [self._add(watch=watch, tls=options.get("tls")) for _ in range(3)]
@@ -432,7 +435,7 @@ class Sentinels(_Servers):
         for sentinel in self.sentinels:
             fields = sentinel("SENTINEL", "master", self.name)
             known = dict(zip(fields[::2], fields[1::2]))
-            if known["num-other-sentinels"] != "2" or known["num-slaves"] != "2":
+            if known["num-other-sentinels"] != "2" or int(known["num-slaves"]) < 2:
                 return False
         return True
 

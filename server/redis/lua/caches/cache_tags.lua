@@ -2,8 +2,9 @@
 --
 -- A tag is a hash `{name}:tag` beside the entries of its cache, and outlives those that have it.
 -- Its field `generation` never repeats. An invalidation deletes that field, and sets `invalidated`
--- to its time in µs. The field `tags` of an entry has `generation{escaped name}` for each tag, and
--- the entry exists only while all these generations do.
+-- to its time in µs. `used` is when an entry last got or kept the tag. The field `tags` of an entry
+-- has `generation{escaped name}` for each tag, and the entry exists only while all these
+-- generations do.
 --
 -- In a Cluster, the tags are in other slots. A script then responds with {'tags', that field}, and
 -- the node reads them and runs it again with a verdict: `+` or `-`, and the field. Its first verdict
@@ -44,7 +45,12 @@ end
 local function tag_keep(key, ttl_ms, time_us)
     local tag = redis.call('HMGET', key, 'generation', 'invalidated')
     local generation = tag[1] or string.format('%.0f', math.max(time_us, (tag[2] or 0) + 1))
-    if not tag[1] then redis.call('HSET', key, 'generation', generation) end
+    if tag[1] then
+        redis.call('HDEL', key, 'used') -- a full Redis checks only the first write
+        redis.call('HSET', key, 'used', string.format('%.0f', time_us))
+    else
+        redis.call('HSET', key, 'generation', generation)
+    end
     -- The margin saves most writes, and covers the time until the entry gets its own TTL.
     if redis.call('PTTL', key) < ttl_ms + 1000 then
         redis.call('PEXPIRE', key, string.format('%.0f', ttl_ms + 2000))

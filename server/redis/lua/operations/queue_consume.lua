@@ -118,7 +118,7 @@ local function refill(stored)
         out[i] = not m and RK_EGONE or (m.state ~= 'F' or m.attempt ~= attempt) and RK_ESTALE or
             delivery_show(place, m)
     end
-    return answer_of(topic.paused == 0 and topic.poppable or 0, -1, unpack(out))
+    return answer_of(topic.paused == 0 and topic.poppable or 0, RK_TAKEN_AGAIN, unpack(out))
 end
 
 -- core/state/queues/operations/queues_deliver.c has the same function.
