@@ -22,8 +22,8 @@
 static const char usage_text[] =
     "usage: rukund migrate FILE --to REDIS-URL [OPTIONS]\n"
     "       rukund migrate REDIS-URL --to FILE [OPTIONS]\n"
-    "options: [--definitions FILE | --drop-definitions] [--groups N] [--dry-run] [-o "
-    "json]\n"
+    "options: [--definitions FILE | --drop-definitions] [--forget-evicted-sets]\n"
+    "         [--groups N] [--dry-run] [-o json]\n"
     "\n"
     "Copies data between a backup (see rukun snapshot save) and Redis.\n"
     "To Redis: the target prefix or database must be empty.\n"
@@ -33,7 +33,10 @@ static const char usage_text[] =
     "definitions of SQS queues and SNS topics are not in Redis. --definitions moves\n"
     "them, and --drop-definitions leaves them behind.\n"
     "To Redis, --definitions names a backup to write, which the new nodes restore.\n"
-    "From Redis, it names a backup that rukund recover made from an old node.\n";
+    "From Redis, it names a backup that rukund recover made from an old node.\n"
+    "\n"
+    "The names of evicted job sets cannot be moved, so a repeated submit would run\n"
+    "their jobs again. If there are any, --forget-evicted-sets accepts that.\n";
 
 #define MARKERS_LEFT "names of evicted job sets (a repeated submit runs their jobs again)"
 
@@ -43,6 +46,8 @@ struct move {
     uint64_t groups;         /* of the file to write */
     bool may_drop;           /* the definitions */
     bool has_definitions;    /* the backup that is read has some */
+    bool may_forget;         /* the names of evicted job sets */
+    bool has_markers;        /* the backup that is read has such names */
     bool is_dry;
     bool is_json;
     struct rk_offline offline;
@@ -154,6 +159,16 @@ static enum rk_status check_definitions(const struct move *move, const char *why
         why);
 }
 
+static enum rk_status check_markers(const struct move *move, bool has_markers)
+{
+    if (!has_markers || move->may_forget) return RK_OK;
+    return rk_storage_fail(
+        move->error, RK_EINVAL,
+        "the names of evicted job sets cannot be migrated, so a repeated "
+        "submit would run their jobs again; wait until their keep has passed, "
+        "or accept that with --forget-evicted-sets");
+}
+
 /* --- from a backup to Redis ----------------------------------------------------------- */
 
 static enum rk_status content_import(void *context, const struct rk_content *content)
@@ -262,10 +277,12 @@ static void group_note(void *context, const struct rk_restore_group *found)
     static const char *const kinds[] = {"token",    "role",       "quota",
                                         "schedule", "definition", "route_source"};
     if (found->index > move->index_max) move->index_max = found->index;
-    for (int i = 0; i < RK_RESTORE_KINDS; i++)
-        for (size_t k = 0; found->kinds[i].count != 0 && k < sizeof(kinds) / sizeof(*kinds);
-             k++)
+    for (int i = 0; i < RK_RESTORE_KINDS; i++) {
+        if (found->kinds[i].count == 0) continue;
+        move->has_markers |= strcmp(found->kinds[i].name, "job set markers") == 0;
+        for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++)
             move->has_definitions |= strcmp(found->kinds[i].name, kinds[k]) == 0;
+    }
 }
 
 static enum rk_status entry_try(void *trial, const struct rk_content *content)
@@ -303,6 +320,7 @@ static enum rk_status to_redis(struct move *move, struct rk_storage_error *error
     if (status == RK_OK) status = check_is_new(move->definitions, error);
     if (status == RK_OK && move->has_definitions)
         status = check_definitions(move, "the backup has");
+    if (status == RK_OK) status = check_markers(move, move->has_markers);
     if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->to, "rukun-migrate");
     if (status == RK_OK && !move->is_dry) status = check_versions(move, error);
@@ -397,6 +415,8 @@ static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
     if (offline->status != RK_OK)
         (void)rk_storage_fail(error, offline->status, "%s", offline->error.text);
     if (move->file->segments.write_status != RK_OK) *error = move->file->segments.error;
+    if (status == RK_OK)
+        status = check_markers(move, rk_export_stats(export)->markers != 0);
     if (status == RK_OK) {
         move->source = (struct rk_migrate_source){.history = rk_export_history(export),
                                                   .clock_us = rk_export_clock_us(export)};
@@ -443,6 +463,8 @@ static bool parse(struct move *move, int argc, char *const *argv)
             move->groups = number_of(argv[++i]);
         else if (strcmp(argv[i], "--drop-definitions") == 0)
             move->may_drop = true;
+        else if (strcmp(argv[i], "--forget-evicted-sets") == 0)
+            move->may_forget = true;
         else if (strcmp(argv[i], "--dry-run") == 0)
             move->is_dry = true;
         else if (strcmp(argv[i], "-o") == 0 && i + 1 < argc && is_output_form(argv[i + 1]))

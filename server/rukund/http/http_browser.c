@@ -77,11 +77,22 @@ static struct rk_slice host_of(struct rk_slice authority)
     return authority;
 }
 
+/* As in a Kubernetes ingress and a certificate, "*.example.org" stands for one label. */
+static bool matches(struct rk_slice entry, struct rk_slice wanted)
+{
+    if (!rk_slice_has_prefix(entry, RK_SLICE_LITERAL("*."))) return is_same(entry, wanted);
+    const uint8_t *dot = wanted.size != 0 ? memchr(wanted.data, '.', wanted.size) : NULL;
+    return dot != NULL && dot != wanted.data &&
+           is_same(rk_slice_from(entry, 1),
+                   rk_slice_from(wanted, (size_t)(dot - wanted.data)));
+}
+
 static bool has_entry(const char *list, struct rk_slice wanted, bool with_port)
 {
     while (*list != '\0') {
         struct rk_slice entry = rk_slice_of(list, strcspn(list, ", "));
-        if (is_same(with_port ? entry : host_of(entry), wanted)) return true;
+        if (with_port ? is_same(entry, wanted) : matches(host_of(entry), wanted))
+            return true;
         list += entry.size + strspn(list + entry.size, ", ");
     }
     return false;

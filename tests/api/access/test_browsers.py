@@ -24,7 +24,8 @@ BODY = json.dumps({"key": "key", "value": "changed"}).encode()
 
 @pytest.fixture(scope="module")
 def node():
-    with Cluster(1, flags=["--allowed-hosts", "rukun.test, proxy.test:8080"]) as cluster:
+    hosts = "rukun.test, proxy.test:8080, *.apps.test"
+    with Cluster(1, flags=["--allowed-hosts", hosts]) as cluster:
         node = cluster.wait_ready()["n1"]
         assert node.post("/cache/put", {"key": "key", "value": "private"}).status == 200
         assert node.post("/queue/publish", {"topic": "jobs", "data": 1}).status == 200
@@ -50,7 +51,8 @@ def get_key(node, headers):
     {"Host": "other.test", "Authorization": "Bearer made.up", **AGENT},
     {"Host": "other.test", "X-Forwarded-Host": "localhost", **AGENT},
     *({"Host": host, **AGENT} for host in (
-        "localhost.other.test", "127.0.0.1.other.test", "notlocalhost", "rukun.test.other.test")),
+        "localhost.other.test", "127.0.0.1.other.test", "notlocalhost", "rukun.test.other.test",
+        "apps.test", "myapps.test", "a.b.apps.test", "a.apps.test.other.test")),
     # Cross-site requests.
     {"Sec-Fetch-Site": "cross-site"},
     {"Sec-Fetch-Site": "same-site"},
@@ -88,7 +90,7 @@ def test_programs_may_use_any_host_name(node):
 
 def test_the_web_ui_works_under_the_nodes_own_names(node):
     for host in (node.http, "LOCALHOST:9000", "n1.localhost", "[::1]:7400", "rukun.test:80",
-                 "proxy.test", socket.gethostname()):
+                 "proxy.test", "UI.apps.test:80", socket.gethostname()):
         assert get_key(node, {"Host": host, "Origin": f"http://{host}", **AGENT}) == 200, host
     # Behind a proxy that replaces Host.
     assert get_key(node, {"Origin": "http://proxy.test:8080", **AGENT}) == 200

@@ -375,15 +375,19 @@ def evict_sets(nodes: Cluster) -> str:
 
 
 @pytest.mark.slow
-def test_markers_are_listed_as_not_migrated(redis: Redis, tmp_path: Path) -> None:
+def test_markers_are_forgotten_only_on_request(redis: Redis, tmp_path: Path) -> None:
     with Cluster(1, folder=tmp_path / "embedded") as old:
         line = evict_sets(old)
         rukun("snapshot", "save", tmp_path / "first", cluster=old)
-    assert line in rukun("migrate", tmp_path / "first", "--drop-definitions", "--to",
-                         url_of(redis, "n:"))
+    flag = "--forget-evicted-sets"
+    command = "migrate", tmp_path / "first", "--drop-definitions", "--to", url_of(redis, "n:")
+    assert flag in rukun(*command, code=1) and not redis("KEYS", "n:*")
+    assert line in rukun(*command, flag)
     with on_redis(redis, tmp_path / "redis", size=1) as old:
         line = evict_sets(old)
-    assert line in rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f")
+    command = "migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "f"
+    assert flag in rukun(*command, code=1) and not (tmp_path / "f").exists()
+    assert line in rukun(*command, flag)
 
 
 @pytest.mark.slow
