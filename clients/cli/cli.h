@@ -27,6 +27,7 @@ enum { CLI_TOPICS_MAX = 64 }; /* of one consume */
 struct cli {
     rukun_client *client;           /* opened by cli_client on first use */
     cli_option_set given;           /* a bit for each option that was; see CLI_HAS */
+    cli_option_set accepted;        /* by the command */
     const char *typed[CLI_OPTIONS]; /* the word that gave it, which may end in =VALUE */
     bool is_help;
     const char *endpoints;
@@ -205,7 +206,8 @@ int cli_value_check(const struct cli *cli, int index);
 /* One text of --file or of standard input, as it lies there. */
 int cli_read(struct rk_buf *out, const struct cli *cli);
 /* It as UTF-8; place is where it is from, for the word. */
-int cli_decode(struct rk_buf *out, struct rk_slice file, const char *place);
+int cli_decode(struct rk_buf *out, const struct cli *cli, struct rk_slice file,
+               const char *place);
 /* What cli_value makes of a text. */
 int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli,
              struct rk_slice text, const char *place);

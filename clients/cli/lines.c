@@ -158,7 +158,7 @@ static int begin(struct lines *lines, bool is_end, bool *is_begun)
     *is_begun = is_end || (!is_utf16 && lines->input.size > 3);
     if (lines->cli->is_raw || !*is_begun) return EXIT_DONE;
     rk_buf_init(&text);
-    int code = cli_decode(&text, rk_buf_slice(&lines->input), lines->place);
+    int code = cli_decode(&text, lines->cli, rk_buf_slice(&lines->input), lines->place);
     rk_buf_fini(&lines->input);
     lines->input = text;
     return code;

@@ -184,6 +184,7 @@ static int dispatch(struct cli *cli)
         cli_print_usage(rk_stderr(), command);
         return EXIT_USAGE;
     }
+    cli->accepted = command->options;
     int code = cli_check(cli, command);
     return code == EXIT_DONE ? command->run(cli) : code;
 }

@@ -58,14 +58,22 @@ static size_t foreign_line(struct rk_slice text)
     return 0;
 }
 
-#define REMEDY "save it as UTF-8, or send its bytes with --raw"
+static int refuse_encoding(const struct cli *cli, const char *place, const char *problem)
+{
+    char why[120];
+    (void)snprintf(why, sizeof(why), "%s; save it as UTF-8%s", problem,
+                   cli_has_option(cli->accepted, CLI_RAW) ? ", or send its bytes with --raw"
+                                                          : "");
+    return refuse(place, why);
+}
 
-int cli_decode(struct rk_buf *out, struct rk_slice file, const char *place)
+int cli_decode(struct rk_buf *out, const struct cli *cli, struct rk_slice file,
+               const char *place)
 {
     enum rk_status status = rk_encoding_decode(out, file);
     if (status == RK_OK) return EXIT_DONE;
     if (status == RK_ENOMEM) return refuse(place, "out of memory");
-    return refuse(place, "invalid UTF-16; " REMEDY);
+    return refuse_encoding(cli, place, "invalid UTF-16");
 }
 
 static bool is_space(uint8_t byte)
@@ -132,9 +140,9 @@ int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli
     }
     size_t line = foreign_line(text);
     if (line != 0) {
-        char why[120];
-        (void)snprintf(why, sizeof(why), "line %zu is not valid UTF-8; " REMEDY, line);
-        return refuse(place, cli->is_lines ? "not valid UTF-8; " REMEDY : why);
+        char problem[64];
+        (void)snprintf(problem, sizeof(problem), "line %zu is not valid UTF-8", line);
+        return refuse_encoding(cli, place, cli->is_lines ? "not valid UTF-8" : problem);
     }
     if (cli->is_text) return take_text(out, text, place);
     const rukun_message message = {text.size > 0 ? (const void *)text.data : "", text.size,
@@ -154,10 +162,11 @@ int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli
     /* Of a line that is a message its own number is known already. */
     static const char first[] = "JSON, line 1, ";
     bool is_line = cli->is_lines && strncmp(err.message, first, sizeof(first) - 1) == 0;
+    bool may_be_text = err.code == RUKUN_EINVAL && cli_has_option(cli->accepted, CLI_TEXT);
     char why[400];
     (void)snprintf(why, sizeof(why), "%s%s",
                    err.message + (is_line ? sizeof(first) - 1 : 0),
-                   err.code == RUKUN_EINVAL ? " (use --text to send it as a string)" : "");
+                   may_be_text ? " (use --text to send it as a string)" : "");
     return refuse(place, why);
 }
 
@@ -185,7 +194,7 @@ int cli_value(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cl
     else
         code = cli_read(&file, cli);
     if (code == EXIT_DONE && !cli->is_raw)
-        code = cli_decode(&text, rk_buf_slice(&file), place);
+        code = cli_decode(&text, cli, rk_buf_slice(&file), place);
     if (code == EXIT_DONE)
         code =
             cli_take(out, encoding, cli, rk_buf_slice(cli->is_raw ? &file : &text), place);

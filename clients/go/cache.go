@@ -3,6 +3,7 @@ package rukun
 import (
 	"context"
 	"time"
+	"unicode/utf8"
 
 	"rukun.invalid/rukun/api"
 	"rukun.invalid/rukun/internal/msgpack"
@@ -201,12 +202,27 @@ func (c *Cache) Invalidate(ctx context.Context, prefix string) (int64, error) {
 	return response.Count, err
 }
 
-// InvalidateTags removes the entries with any of 1 to 16 tags.
+// InvalidateTags removes the entries with any of the tags. It takes one request per 16 tags.
 func (c *Cache) InvalidateTags(ctx context.Context, tags ...string) error {
-	if tags == nil {
-		tags = []string{}
+	const tagsMax, tagSizeMax = 16, 512
+	for i, tag := range tags {
+		if tag == "" || len(tag) > tagSizeMax || !utf8.ValidString(tag) {
+			return newError(ErrOutOfBounds, "tags[%d]: expected 1 to %d bytes of UTF-8", i, tagSizeMax)
+		}
 	}
-	return c.client.Call(ctx, &api.CacheInvalidateRequest{Cache: c.name, Tags: tags}, nil)
+	for at := 0; at < len(tags); at += tagsMax {
+		request := api.CacheInvalidateRequest{Cache: c.name, Tags: tags[at:]}
+		if len(request.Tags) > tagsMax {
+			request.Tags = request.Tags[:tagsMax]
+		}
+		if err := c.client.Call(ctx, &request, nil); err != nil {
+			if at > 0 {
+				return withUnknownOutcome(err)
+			}
+			return err
+		}
+	}
+	return nil
 }
 
 // lacksTags reports whether an empty list would be omitted from the request, which would then

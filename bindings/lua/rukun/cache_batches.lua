@@ -3,7 +3,7 @@
 local json = require "rukun.json"
 local options_of = require "rukun.options"
 
-local BATCH_MAX, BATCH_BYTES = 1000, 512 * 1024
+local BATCH_MAX, BATCH_BYTES, TAGS_MAX, TAG_BYTES_MAX = 1000, 512 * 1024, 16, 512
 
 local Cache = {}
 
@@ -76,12 +76,27 @@ function Cache:put_many(entries, options)
     return versions
 end
 
---- Deletes the entries with any of 1 to 16 tags. Returns true, or nil, message, code, details.
+--- Deletes the entries with any of the tags, with one request per 16 tags. Returns true, or nil,
+--- message, code, details.
 function Cache:invalidate_tags(tags)
-    tags = options_of.tags(tags)
-    if not tags then error("tags: expected a list of at least one tag", 2) end
-    local response, message, code, details = self:call("cache.invalidate", { tags = tags })
-    if not response then return nil, message, code, details end
+    if tags == nil then error("tags: expected table, got nil", 2) end
+    tags = options_of.tags(tags) or {}
+    local batches = {}
+    for i, tag in ipairs(tags) do
+        if #tag == 0 or #tag > TAG_BYTES_MAX then
+            return nil, string.format("tags[%d]: expected 1 to %d bytes", i, TAG_BYTES_MAX),
+                "out_of_bounds", { outcome = "not_done", field = "tags" }
+        end
+        if i % TAGS_MAX == 1 then batches[#batches + 1] = {} end
+        table.insert(batches[#batches], tag)
+    end
+    for i, batch in ipairs(batches) do
+        local response, message, code, details = self:call("cache.invalidate", { tags = batch })
+        if not response then
+            if i > 1 and details then details.outcome = "unknown" end
+            return nil, message, code, details
+        end
+    end
     return true
 end
 

@@ -7,6 +7,7 @@ import {
 import { CallOptions } from "./core/core";
 
 const TAGS_MAX = 16;
+const TAG_BYTES_MAX = 512;
 
 /** The names that `checkOptions` accepts: these, `signal` and `deadlineMs`. */
 export function optionNames<T extends CallOptions>(...names: (keyof T & string)[]): Set<string> {
@@ -62,6 +63,16 @@ export function tagList(tags: Iterable<string> | undefined): string[] | undefine
     throw outOfBounds("tags", `the limit is ${TAGS_MAX}, got ${names.length}`);
   }
   return names.length > 0 ? names : undefined;
+}
+
+/** Splits any number of tags into requests. All are checked first, so an error changes nothing. */
+export function tagBatches(tags: Iterable<string>): string[][] {
+  const names = [...new Set(list("tags", tags))];
+  if (names.some((name) => Buffer.byteLength(requiredName("tags", name)) > TAG_BYTES_MAX)) {
+    throw outOfBounds("tags", `a tag can have at most ${TAG_BYTES_MAX} bytes`);
+  }
+  return Array.from({ length: Math.ceil(names.length / TAGS_MAX) },
+    (_, index) => names.slice(index * TAGS_MAX, (index + 1) * TAGS_MAX));
 }
 
 export function requireFunction(name: string, value: unknown): void {

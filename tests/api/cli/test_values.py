@@ -271,3 +271,8 @@ def test_lines_and_other_options(shell):
     assert take_all(shell, topic) == ['"1"', '"2"', "3", "4"]
     done = shell.run("rukun", "queue", "publish", topic, "--lines", "--publish-id", "a", "5")
     assert done.returncode == 64 and "--publish-id" in done.stderr
+
+
+def test_put_many_advises_no_option_that_it_lacks(shell):
+    done = shell.run("rukun", "cache", "put-many", '{"a": }')
+    assert done.returncode != 0 and "JSON" in done.stderr and "--text" not in done.stderr

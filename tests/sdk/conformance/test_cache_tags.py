@@ -30,13 +30,25 @@ def test_a_tag_deletes_only_its_entries(sdk: Sdk) -> None:
     assert client.fails("cache.put", cache=cache, key="e", value=1, tags=["t"]) == "invalid"
 
 
-@pytest.mark.parametrize("tags", [{}, {"tags": []}, {"tags": [""]}], ids=str)
+@pytest.mark.parametrize("tags", [{}, {"tags": [""]}, {"tags": ["t"] + [*"abcdefghijklmnop", ""]}],
+                         ids=["none", "empty", "late"])
 def test_missing_tags_delete_nothing(sdk: Sdk, tags: dict[str, Any]) -> None:
     client, cache = sdk.connect(), sdk.name("cache")
-    client.do("cache.put", cache=cache, key="a", value=1)
+    client.do("cache.put", cache=cache, key="a", value=1, ttl_ms=LONG_MS, tags=["t"])
     code = client.fails("cache.invalidate_tags", cache=cache, **tags)
     assert code in ("invalid", "out_of_bounds")
     assert found(client, cache, "a") == "a"
+
+
+@pytest.mark.parametrize("count, requests", [(0, []), (16, [16]), (40, [16, 16, 8])])
+def test_any_number_of_tags_is_invalidated(sdk: Sdk, count: int, requests: list[int]) -> None:
+    proxy, cache = sdk.proxy(), sdk.name("cache")
+    client = sdk.connect(proxy)
+    for key, tag in ("a", "t0"), ("b", f"t{count - 1}"), ("c", "other"):
+        client.do("cache.put", cache=cache, key=key, value=1, ttl_ms=LONG_MS, tags=[tag])
+    client.do("cache.invalidate_tags", cache=cache, tags=[f"t{i}" for i in range(count)])
+    assert [len(it.request["tags"]) for it in proxy.exchanges("cache.invalidate")] == requests
+    assert found(client, cache, "abc") == ("c" if count else "abc")
 
 
 @needs("fill")

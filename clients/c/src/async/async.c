@@ -548,9 +548,11 @@ rukun_status rukun_cache_invalidate_tags_start(rukun_pending **out, rukun_client
                                                rukun_completions *to, void *context,
                                                rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context, NULL};
-    enum rk_status status = rk_invalidate_tags_call(&begin.call, client, cache, tags, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+    struct rk_steps steps;
+    rk_steps_init(&steps, client, false);
+    return rk_pending_begin_steps(&(struct rk_begin){out, client, to, context, NULL},
+                                  &steps, RK_GIVES_NOTHING,
+                                  rk_invalidate_tags_begin(&steps, cache, tags), err);
 }
 
 /* --- all else */

@@ -68,9 +68,9 @@ void rk_puts_free(struct rk_puts *puts);
  * and must outlive the request. RK_ERANGE. */
 enum rk_status rk_tags_take(struct rk_request *request, struct rk_slice *names,
                             const char *const *tags, rukun_error *err);
-enum rk_status rk_invalidate_tags_call(struct rk_call **out, rukun_client *client,
-                                       const char *cache, const char *const *tags,
-                                       rukun_error *err);
+struct rk_steps;
+enum rk_status rk_invalidate_tags_begin(struct rk_steps *steps, const char *cache,
+                                        const char *const *tags);
 /* Copies the tags of a response into the arena. RK_ENOMEM. */
 enum rk_status rk_tags_join(struct rk_slice *out, struct rk_strings tags,
                             struct rk_arena *arena);

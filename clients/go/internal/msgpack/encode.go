@@ -368,6 +368,10 @@ func (e *encoder) structure(v reflect.Value, p *plan) error {
 	if e.user || fields == nil {
 		fields, e.user = p.user, true
 	}
+	if e.user && p.isOpaque {
+		return fmt.Errorf("%s has no exported fields; capitalize their names, or implement json.Marshaler",
+			v.Type())
+	}
 	if err := e.enter(0); err != nil {
 		return err
 	}

@@ -41,6 +41,24 @@ func buildFields(t reflect.Type, tag string, built map[reflect.Type]*plan) *fiel
 	return set
 }
 
+// hidesData reports whether the struct has an unexported field, other than those of a lock.
+func hidesData(t reflect.Type) bool {
+	for i := 0; i < t.NumField() && t.PkgPath() != "sync"; i++ {
+		f := t.Field(i)
+		isStruct := f.Type.Kind() == reflect.Struct
+		switch {
+		case f.Name == "_" || f.Tag.Get("json") == "-" || f.Type.PkgPath() == "sync":
+		case f.Anonymous && isStruct:
+			if hidesData(f.Type) {
+				return true
+			}
+		case !f.IsExported():
+			return true
+		}
+	}
+	return false
+}
+
 func isHidden(f *field, candidates []*field) bool {
 	for _, other := range candidates {
 		if other == f || other.name != f.name || len(other.index) > len(f.index) {

@@ -69,6 +69,7 @@ type plan struct {
 	marshalPointer hook // Of an addressable value.
 	unmarshal      hook
 	isBytes        bool
+	isOpaque       bool // A struct whose data is all in unexported fields.
 	elem           *plan
 	user           *fieldSet // By json tags.
 	protocol       *fieldSet // By msgpack tags, or nil if the struct has none.
@@ -108,6 +109,7 @@ func buildPlan(t reflect.Type, built map[reflect.Type]*plan) *plan {
 		p.isBytes = t.Elem().Kind() == reflect.Uint8 && p.elem.marshalPointer == noHook
 	case reflect.Struct:
 		p.user = buildFields(t, "json", built)
+		p.isOpaque = len(p.user.list) == 0 && hidesData(t)
 		if tagged := buildFields(t, "msgpack", built); tagged.hasTags {
 			p.protocol = tagged
 		}

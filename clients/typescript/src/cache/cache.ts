@@ -2,9 +2,9 @@
 
 import { checkDefined, checkOptions, invalid } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
-import { RukunError } from "../errors";
+import { RukunError, withUnknownOutcome } from "../errors";
 import {
-  callOptions, lifetimeMs, list, optionalMs, optionNames, requiredName, tagList,
+  callOptions, lifetimeMs, list, optionalMs, optionNames, requiredName, tagBatches, tagList,
 } from "../fields";
 import { CachePutEntry, CacheStatsResponse } from "../generated/api";
 import { ErrorCode } from "../generated/errors";
@@ -52,7 +52,7 @@ export interface AddOptions extends CallOptions {
 export interface InvalidateOptions extends CallOptions {
   /** Deletes only the keys that start with this text. */
   prefix?: string;
-  /** Deletes only the entries with any of these 1 to 16 tags. */
+  /** Deletes only the entries with any of these tags. It takes one request per 16 tags. */
   tags?: readonly string[];
 }
 
@@ -93,7 +93,7 @@ export class Cache<T = unknown> {
 
   /** @internal */
   constructor(private readonly core: Core, name: string) {
-    this.name = name === "" ? "default" : requiredName("cache", name);
+    this.name = requiredName("cache", name);
   }
 
   /** Returns the value, or undefined if the key has none. */
@@ -217,10 +217,19 @@ export class Cache<T = unknown> {
   async invalidate(options: InvalidateOptions = {}): Promise<number> {
     checkOptions(options, INVALIDATE_OPTIONS);
     checkDefined(options, "prefix", "tags");
-    // The node rejects an empty list.
-    const tags = options.tags === undefined ? undefined : tagList(options.tags) ?? [];
-    const fields = { cache: this.name, prefix: options.prefix, tags };
-    return (await this.core.request("cache.invalidate", fields, options)).count ?? 0;
+    const { prefix, tags } = options;
+    if (tags === undefined) {
+      const fields = { cache: this.name, prefix };
+      return (await this.core.request("cache.invalidate", fields, options)).count ?? 0;
+    }
+    if (prefix !== undefined) throw invalid("tags", "cannot be used with prefix");
+    for (const [index, batch] of tagBatches(tags).entries()) {
+      await this.core.request("cache.invalidate", { cache: this.name, tags: batch }, options)
+        .catch((error: unknown) => {
+          throw index > 0 ? withUnknownOutcome(error) : error;
+        });
+    }
+    return 0;
   }
 
   /** Changes the cache's settings, and creates the cache if necessary. */
