@@ -559,7 +559,7 @@ paths:
     post:
       operationId: "lock.break"
       summary: "Force-release a lock"
-      description: "Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.\n\nPermission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired or released the lock.\n\nPermission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "lock"
       parameters:
@@ -12403,7 +12403,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "IANA time zone of `cron`, such as `Europe/Berlin`. Default: `UTC`."
+          description: "IANA time zone of `cron`, such as `Europe/Berlin`. With `every_ms`, only `UTC`. Default: `UTC`."
         topic:
           type: "string"
           minLength: 1

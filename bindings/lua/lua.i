@@ -277,6 +277,12 @@ static void losses_tell(lua_State *L)
     lua_call(L, 1, 0);
 }
 
+static int losses_report(lua_State *L)
+{
+    losses_tell(L);
+    return 0;
+}
+
 static int losses_use(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TFUNCTION);
@@ -335,6 +341,7 @@ SWIGEXPORT int luaopen_rukun__rukun(lua_State *L)
 %}
 
 %native(tokens_use) int tokens_use(lua_State *L);
+%native(losses_report) int losses_report(lua_State *L);
 %native(losses_use) int losses_use(lua_State *L);
 
 /* --- typemaps in */

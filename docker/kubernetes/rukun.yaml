@@ -374,7 +374,7 @@ spec:
         app.kubernetes.io/instance: rukun
         app.kubernetes.io/name: rukun
       annotations:
-        checksum/member: a625d903215118024793696f566e72af519060ebf469ff61bdbc5132ec2f382e
+        checksum/member: f7f996ef202f26462bf3be2a8d17e81d3b387a609a46329ba175ae62a934a75a
     spec:
       serviceAccountName: "rukun"
       automountServiceAccountToken: true

@@ -28,6 +28,8 @@ local Task = {}
 Task.__index = Task
 Task.__name = "rukun.Task"
 
+local STEP_EXTRA = 16 -- responses that one step takes beyond one per task
+
 local spawned_count = 0
 
 local function count_task(task, change)
@@ -48,7 +50,8 @@ end
 local function run_task(task, run, ...)
     if not versions.can_yield_in_pcall then return run(...) end
     local ok, last = xpcall(run, function(problem)
-        task.failure = task.failure or debug.traceback(tostring(problem), 2)
+        task.failure = task.failure or type(problem) == "table" and problem or
+            debug.traceback(tostring(problem), 2)
         return problem
     end, ...)
     if not ok then task.failure = task.failure or tostring(last) end
@@ -60,7 +63,9 @@ local function resume(task, ...)
     if coroutine.status(task.coroutine) ~= "dead" then return end
     finish(task)
     if task.failure then error(task.failure, 0) end
-    if not ok then error(debug.traceback(task.coroutine, tostring(problem)), 0) end
+    if ok then return end
+    error(type(problem) == "table" and problem or
+          debug.traceback(task.coroutine, tostring(problem)), 0)
 end
 
 -- In the child of a fork the loop starts over. Tasks that were waiting belong to the parent and
@@ -99,12 +104,18 @@ function Loop:await(task, retry, start, ...)
     local arguments = versions.pack(...)
     arguments[arguments.n + 1] = completions_of(self)
     task:cancel() -- a debug hook may have raised between the start of a call and its yield
-    task.number = nil
+    task.number, task.is_cancelled = nil, false
     local number, message, code, details =
         calls.with_retry(retry, start, versions.unpack(arguments, 1, arguments.n + 1))
     if not number then return nil, message, code, details end
     self.waiting[number], task.number = task, number
+    if task.is_cancelled then task:cancel() end -- by a callback that ran as the call started
     return receive(task, coroutine.yield())
+end
+
+-- For on_lost: the loop steps when this lock is lost, even if no call ends.
+function Loop:wake_at_loss(handle)
+    core.lock_lost_start(handle, completions_of(self))
 end
 
 local function take(self, number, ...)
@@ -113,7 +124,7 @@ local function take(self, number, ...)
     self.waiting[number] = nil
     local is_awaited = task ~= nil and task.number == number
     if is_awaited then task.number = nil end
-    hooks.report_calls()
+    core.losses_report()
     if is_awaited and coroutine.status(task.coroutine) == "suspended" then
         resume(task, task, ...)
     end
@@ -133,11 +144,14 @@ local function cancel_stopped(self)
     end
 end
 
---- Goes on with all tasks whose calls have ended. Never waits.
+--- Goes on with the tasks whose calls have ended. Never waits, and returns even if they keep
+--- making calls.
 function Loop:step()
     hooks.supply_tokens()
     if core.is_stopping() then cancel_stopped(self) end
-    while take(self, core.completions_take(completions_of(self))) do end
+    for _ = 1, self.count + STEP_EXTRA do
+        if not take(self, core.completions_take(completions_of(self))) then break end
+    end
     stopping.limit_other_tasks(running.count)
 end
 
@@ -145,6 +159,9 @@ end
 function Loop:run()
     completions_of(self)
     while self.count > 0 do
+        if not next(self.waiting) then
+            error("run: a task has yielded outside of a call, and nothing would resume it", 2)
+        end
         core.completions_wait(self.completions, 1000)
         self:step()
     end
@@ -158,6 +175,7 @@ end
 --- Ends the call for which the task rests: there it is nil, message, "cancelled", and what
 --- came at that moment is given back.
 function Task:cancel()
+    self.is_cancelled = true
     if self.number then core.pending_cancel(self.number) end
 end
 

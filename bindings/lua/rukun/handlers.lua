@@ -27,6 +27,16 @@ function handlers.timeout_of(job)
     return string.format("the handler exceeded its timeout of %g s", job.timeout)
 end
 
+-- LuaJIT has one hook for all coroutines, so it must find the check of the running one.
+local checks, MAIN = setmetatable({}, { __mode = "k" }), {}
+local is_hook_shared = rawget(_G, "jit") ~= nil
+local foreign_hook = {} -- the last one that on_hook has replaced
+
+local function on_hook()
+    local check = checks[coroutine.running() or MAIN]
+    if check then check() end
+end
+
 -- A hook raises an error in Lua code that runs too long. It cannot interrupt a C function, so the
 -- keepalive ends too, and another worker gets the job.
 local function call_with_timeout(handle, job, timeout)
@@ -34,20 +44,26 @@ local function call_with_timeout(handle, job, timeout)
     if job.keepalive then
         core.keepalive_stop_after(job.keepalive, values.milliseconds(timeout, "timeout"))
     end
-    local hook, mask, count = debug.gethook()
+    if debug.gethook() ~= on_hook then foreign_hook = { debug.gethook() } end
+    local hook, mask, count = versions.unpack(foreign_hook, 1, 3)
+    local thread = coroutine.running() or MAIN
+    local outer_check = checks[thread]
     if not running.own_task() then core.timed_job = job end
     local function restore()
         core.timed_job = nil
         core.interrupt_at(0)
+        checks[thread] = outer_check
+        if outer_check or is_hook_shared and next(checks) then return end
         if type(hook) == "function" then debug.sethook(hook, mask, count) else debug.sethook() end
     end
     local ok, result, reason, ends_run = failures.call(function()
-        debug.sethook(function()
+        checks[thread] = function()
             local expired = handlers.timeout_of(job)
             if not expired then return end
             restore()
             error(expired, 0)
-        end, "", HOOK_INSTRUCTIONS)
+        end
+        debug.sethook(on_hook, "", HOOK_INSTRUCTIONS)
         local returned, failure = handle(job)
         restore()
         return returned, failure

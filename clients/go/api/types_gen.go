@@ -1606,7 +1606,8 @@ type LockAcquireResponse struct {
 //
 // Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until
 // it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not
-// its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.
+// its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired or
+// released the lock.
 //
 // Permission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log.
 type LockBreakRequest struct {
@@ -4147,7 +4148,7 @@ type ScheduleSetRequest struct {
 	Cron string `msgpack:"cron,omitempty"`
 	// Interval between firings, in milliseconds. The first firing is one interval after the request.
 	EveryMs int64 `msgpack:"every_ms,omitempty"`
-	// IANA time zone of `cron`, such as `Europe/Berlin`. Default: `UTC`.
+	// IANA time zone of `cron`, such as `Europe/Berlin`. With `every_ms`, only `UTC`. Default: `UTC`.
 	Timezone string `msgpack:"timezone,omitempty"`
 	// Topic that receives the messages.
 	Topic string `msgpack:"topic"`

@@ -49,6 +49,10 @@ def test_it_builds_and_works(cluster, tmp_path, version, programs):
             subprocess.run([program, ROOT / "tests/sdk/bindings/generated_tasks.lua",
                             cluster.nodes[0].rpc, str(seed)],
                            env=environment, timeout=120, check=True)
+        if program != "lua5.1":  # whose handlers cannot wait in a task
+            subprocess.run([program, ROOT / "tests/sdk/bindings/task_callbacks.lua",
+                            cluster.nodes[0].rpc, program, "timeout_beside_another_task"],
+                           env=environment, timeout=120, check=True)
     paths = {"LUA_PATH": f"{share}/?.lua", "LUA_CPATH": f"{lib}/?.so"}
     for program in programs:
         Installation.local(cluster.nodes[0], tmp_path, **paths).check_lua(program, tmp_path)

@@ -123,6 +123,12 @@ rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
+static void pin(struct rukun_pending *pending, struct rukun_lock *lock)
+{
+    atomic_fetch_add(&lock->pins, 1);
+    pending->pinned = lock;
+}
+
 /* status is the result of beginning the operation. */
 static rukun_status start_extend(const struct rk_begin *begin, enum rk_status status,
                                  const struct rk_extend *extend, rukun_error *err)
@@ -133,6 +139,7 @@ static rukun_status start_extend(const struct rk_begin *begin, enum rk_status st
     status = rk_pending_new(&pending, extend->lock->client, begin->to, begin->context, err);
     if (status != RK_OK) return (rukun_status)status;
     pending->extend = *extend;
+    pin(pending, extend->lock);
     status = rk_extend_call(&pending->call, &pending->extend, err);
     if (status != RK_OK) {
         rk_pending_destroy(pending);
@@ -173,6 +180,7 @@ rukun_status rukun_election_resign_start(rukun_pending **out, rukun_lock *leader
     struct rukun_pending *pending = NULL;
     enum rk_status status = rk_pending_new(&pending, leadership->client, to, context, err);
     if (status != RK_OK) return (rukun_status)status;
+    pin(pending, leadership);
     status = rk_resign_new(&pending->resign, leadership, successor, err);
     if (status == RK_OK) status = rk_resign_call(&pending->call, pending->resign, err);
     if (status != RK_OK) {

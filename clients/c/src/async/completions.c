@@ -304,6 +304,7 @@ void rk_pending_destroy(struct rukun_pending *pending)
 {
     struct rukun_client *client = pending->client;
     rukun_lock_free(pending->lock);
+    rukun_lock_free(pending->pinned);
     struct rk_call *call = pending->call;
     if (pending->deliveries != NULL) call = rk_deliveries_call(pending->deliveries);
     if (call != NULL && call->op == RK_OP_QUEUE_CONSUME && call->is_done &&
@@ -484,7 +485,10 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
     while (pending != NULL && (continue_upgrade(pending) || continue_resign(pending) ||
                                continue_steps(pending)))
         pending = take_ended(queue);
-    if (pending != NULL && pending->began_us != 0) {
+    if (pending == NULL) return NULL;
+    rukun_lock_free(pending->pinned);
+    pending->pinned = NULL;
+    if (pending->began_us != 0) {
         rukun_error err;
         rukun_error_init(&err);
         enum rk_status status = (enum rk_status)rukun_pending_result(pending, &err);

@@ -49,8 +49,10 @@ struct rukun_pending {
     atomic_size_t puts_left;   /* the calls of `puts` that have not ended */
     struct rk_steps *steps;    /* owned; NULL unless the call is one of its requests */
     struct rk_near_read *read; /* of a near cache; its key is behind it */
-    struct rk_extend extend;   /* of an extension or upgrade; otherwise its lock is NULL */
-    struct rk_resign *resign;  /* owned; NULL except for a resignation with a successor */
+    struct rukun_lock
+        *pinned;              /* of `extend` or `resign`, until the caller has the result */
+    struct rk_extend extend;  /* of an extension or upgrade; otherwise its lock is NULL */
+    struct rk_resign *resign; /* owned; NULL except for a resignation with a successor */
     /* The end. */
     enum rk_status status;
     rukun_error *err; /* NULL where it went well, or without memory */

@@ -452,6 +452,7 @@ bool rk_lock_let_go(struct rukun_lock *lock, rk_call_done done, void *context)
 void rukun_lock_free(rukun_lock *lock)
 {
     if (lock == NULL || rk_client_check(lock->client, NULL) != RK_OK) return;
+    if (atomic_fetch_sub(&lock->pins, 1) > 0) return;
     (void)rk_lock_let_go(lock, rk_lock_released, NULL);
     rk_lock_destroy(lock);
 }

@@ -42,6 +42,7 @@ struct rukun_lock {
     _Atomic uint64_t fence;
     _Atomic uint64_t safe_until_ms; /* without a session */
     _Atomic uint64_t lease_ms;
+    atomic_int pins; /* started calls that use it; each delays rukun_lock_free */
     atomic_bool is_released;
     atomic_bool is_unsure; /* it may have become exclusive, under a fence not known here */
     struct rk_hold hold;   /* its place among those that the nodes are asked about */

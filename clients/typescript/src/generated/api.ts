@@ -1764,7 +1764,8 @@ export interface LockAcquireResponse {
  *
  * Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until
  * it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies, but not
- * its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired.
+ * its `min_hold_ms`. Without `fence`, it also ends the minimum hold of a holder that has expired or
+ * released the lock.
  *
  * Permission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
@@ -4488,7 +4489,9 @@ export interface ScheduleSetRequest {
    * Interval between firings, in milliseconds. The first firing is one interval after the request.
    */
   every_ms?: number | undefined;
-  /** IANA time zone of `cron`, such as `Europe/Berlin`. Default: `UTC`. */
+  /**
+   * IANA time zone of `cron`, such as `Europe/Berlin`. With `every_ms`, only `UTC`. Default: `UTC`.
+   */
   timezone?: string | undefined;
   /** Topic that receives the messages. */
   topic: string;
