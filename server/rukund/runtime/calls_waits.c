@@ -7,18 +7,18 @@
 /* Measured on a node that is also the leader, and rounded up. */
 enum {
     WAIT_SIZE = 2560,
-    WATCH_SIZE = 8 << 10,  /* of a job or a job set */
-    TOPICS_SIZE = 8 << 10, /* of a consume from several topics, plus WAIT_SIZE for each */
+    HELD_SIZE = 7 << 10, /* for each module of the broker that holds the request */
+    TOPIC_SIZE = 1280,   /* for each topic of a consume from several */
 };
 
 static uint32_t size_of(const struct rk_request *request)
 {
     switch (request->op) {
-    case RK_OP_QUEUE_JOB:
+    case RK_OP_QUEUE_JOB: return 2 * HELD_SIZE;
     case RK_OP_QUEUE_WATCH:
-    case RK_OP_JOBSET_INFO: return WATCH_SIZE;
+    case RK_OP_JOBSET_INFO: return HELD_SIZE;
     default:
-        return request->topics.count > 0 ? TOPICS_SIZE + request->topics.count * WAIT_SIZE
+        return request->topics.count > 0 ? HELD_SIZE + request->topics.count * TOPIC_SIZE
                                          : WAIT_SIZE;
     }
 }

@@ -94,8 +94,10 @@ def test_a_successful_set_never_aborts(rpc: Rpc) -> None:
 def test_no_member_is_delivered_after_a_cancel(rpc: Rpc) -> None:
     jobs = JobSet(rpc, 30_000)
     jobs.queue("publish", data="no member")
+    # The consume waits for their removal, which is seconds of CPU time in Redis.
+    rpc.sock.settimeout(120)
     requests = [rpc.send("jobset.cancel", topic=jobs.topic, name="s"),
-                rpc.send("queue.consume", topic=jobs.topic, wait_ms=WAIT_MS)]
+                rpc.send("queue.consume", topic=jobs.topic, wait_ms=WAIT_MS, deadline_ms=120_000)]
     cancelled, delivered = map(rpc.wait, requests)
     assert cancelled["pending"] > 0 and delivered["message"] == "no member"
 
