@@ -56,6 +56,7 @@ struct rk_growth {
     /* What the request's topic holds already of the kind that the request adds: messages in
      * flight for a consume, its outboxes for copies, and else its waiting messages, which
      * for a delivery include those on disk. */
+    uint64_t kind_bytes; /* of all controls or job sets in the group, if it adds one */
     uint64_t topic_bytes;
     bool is_starved; /* the destination of a delivery has no message for its consumers */
 };

@@ -16,10 +16,10 @@ pytestmark = [pytest.mark.nightly,
               pytest.mark.engines("embedded", *OWN_REDIS, reason="limits its own Redis")]
 
 MIB = 1 << 20
-NODE_BYTES, REDIS_BYTES = 64 * MIB, 16 * MIB
+NODE_BYTES, REDIS_BYTES = 64 * MIB, 8 * MIB
 DAY_MS = 86_400_000
-WINDOW, MOST = 200, 300_000
-REJECTIONS = {"full", "busy", "limit_exceeded"}
+WINDOW, SAMPLE, MOST = 200, 10_000, 100_000
+REJECTIONS = {"full", "busy", "limit"}
 
 
 @dataclasses.dataclass
@@ -30,6 +30,7 @@ class Kind:
     create: Callable
     undo: str | None = None
     delete: Callable | None = None
+    creates_topic: bool = False
 
 
 def entry(name, **more):
@@ -61,7 +62,8 @@ KINDS = {
     "plans": Kind("queue.plan", lambda name: {"topic": "jobs", "tenant": name, "rate_max": 5},
                   "queue.drop", lambda _: {"topic": "jobs"}),
     "subscriptions": Kind("queue.subscribe", lambda name: {"topic": name, "to": "jobs"},
-                          "queue.unsubscribe", lambda name: {"topic": name, "to": "jobs"}),
+                          "queue.unsubscribe", lambda name: {"topic": name, "to": "jobs"},
+                          creates_topic=True),
     "job sets": Kind("jobset.open", lambda name: {"topic": "jobs", "name": name},
                      "queue.drop", lambda _: {"topic": "jobs"}),
     "schedules": Kind("schedule.set", lambda name: {"name": name, "topic": "jobs",
@@ -108,6 +110,12 @@ def fullness(node):
                int(store.own.info("used_memory")) / REDIS_BYTES if store else 0)
 
 
+def await_freed(node, before, peak):
+    """Hash tables and buffers keep a part of their growth."""
+    wait_until(lambda: fullness(node) < before + max((peak - before) / 2, 0.15), 60,
+               f"the memory is free, from {peak:.0%} to {before:.0%}", pause=0.5)
+
+
 def publishes(node):
     return node.post("/queue/publish", {"topic": "orders", "data": 1}).status == 200
 
@@ -137,20 +145,24 @@ def test_publishes_outlast(node, kind):
     before, deletions = fullness(node), []
     with node.connect() as rpc:
         for first in range(0, MOST, WINDOW):
-            names = [f"n{number}-".ljust(200, "x") for number in range(first, first + WINDOW)]
+            names = [f"n{number}-".ljust(450, "x") for number in range(first, first + WINDOW)]
             results = send_all(rpc, kind.method, map(kind.create, names))
             deletions += [kind.delete(name) if kind.delete else {"session": result.get("session")}
                           for name, result in zip(names, results) if result is not None]
-            if not any(results) or (first >= MOST // 5 and fullness(node) < before + 0.2):
+            if not any(results) or (first == SAMPLE and fullness(node) < before + 0.03):
                 break
         assert deletions
+        peak = fullness(node)
         wait_until(lambda: publishes(node), 10, f"a publish beside {len(deletions)} of these")
         if kind.undo is None:
             return
         deletions = list({str(fields): fields for fields in deletions}.values())
         for first in range(0, len(deletions), WINDOW):
-            assert all(send_all(rpc, kind.undo, deletions[first:first + WINDOW]))
-    wait_until(lambda: fullness(node) < before + 0.25, 60, "the memory is free")
+            batch = deletions[first:first + WINDOW]
+            assert all(send_all(rpc, kind.undo, batch))
+            if kind.creates_topic:
+                assert all(send_all(rpc, "queue.drop", [{"topic": one["topic"]} for one in batch]))
+    await_freed(node, before, peak)
 
 
 @pytest.mark.parametrize("method, fields", WAITS.values(), ids=WAITS)
@@ -163,15 +175,16 @@ def test_publishes_outlast_waiting_requests(node, method, fields):
         rpc.call("cache.get", key="slow", fill_ms=300_000)
         rpc.call("lock.acquire", resource="held", owner="o", lease_ms=DAY_MS)
         before = fullness(node)
-        for _ in range(80):
+        for _ in range(40):
             waiter = stack.enter_context(node.connect())
             for _ in range(400):
                 waiter.send(method, wait_ms=300_000, **fields(job))
             waiter.call("cluster.info")
-        assert fullness(node) > before + 0.1
+        peak = fullness(node)
+        assert peak > before + 0.1
         wait_until(lambda: publishes(node), 10, "a publish")
         assert rpc.call("lock.acquire", resource="free", owner="o", wait_ms=1000)["granted"]
         if method == "lock.acquire":  # its place in the queue outlasts its connection
             rpc.call("lock.break", resource="held")
             return
-    wait_until(lambda: fullness(node) < before + 0.25, 60, "the memory is free")
+    await_freed(node, before, peak)

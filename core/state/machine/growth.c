@@ -122,6 +122,7 @@ static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *m
         return;
     }
     (void)use_topic(growth, machine, request->topic);
+    growth->kind_bytes = machine->kind_bytes[RK_OBJECT_JOBSET];
     growth->bytes += RK_SET_BYTES + key_size +
                      (uint64_t)(request->on_abort != NULL ? RK_JOBSET_STEPS : RK_ON_ABORT) *
                          rk_jobset_step_bytes(command->request.size, key_size);
@@ -396,6 +397,8 @@ static void grow_by_control(struct rk_growth *growth, const struct rk_machine *m
                        ? request->in_flight_max == 0 && request->rate_max == 0
                        : request->op == RK_OP_QUEUE_RESUME && topic != NULL;
     growth->purpose = is_known || removes ? RK_FOR_FREEING : RK_FOR_SETTINGS;
+    if (growth->purpose == RK_FOR_SETTINGS)
+        growth->kind_bytes = machine->kind_bytes[RK_OBJECT_CONTROL];
     growth->bytes += RK_FLOW_BYTES + RK_TENANT_BYTES;
     if (name.size != 0 || request->for_ms != 0)
         growth->bytes += RK_CONTROL_BYTES + name.size;

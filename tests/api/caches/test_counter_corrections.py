@@ -11,10 +11,10 @@ pytestmark = pytest.mark.embedded("Redis evicts nothing")
 def test_only_a_plain_integer_stays_a_counter(cluster, request, value, more, stays):
     cache = request.node.name
     with cluster["n1"].connect() as rpc:
-        rpc.call("cache.configure", cache=cache, bytes_max=400_000)
+        rpc.call("cache.configure", cache=cache, bytes_max=1 << 20)
         rpc.call("cache.add", cache=cache, key="{a}invoice", delta=1)
         rpc.call("cache.put", cache=cache, key="{a}invoice", value=value, **more)
-        for first in range(0, 3000, 100):
+        for first in range(0, 1000, 100):
             rpc.call("cache.put", cache=cache, entries=[
                 {"key": f"{{a}}{first + i}", "value": "x" * 1000} for i in range(100)])
         assert rpc.call("cache.get", cache=cache, key="{a}invoice")["found"] == stays

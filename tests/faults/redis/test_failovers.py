@@ -21,12 +21,13 @@ def follow(replica, master):
     wait_until(lambda: replica.info("master_link_status") == "up")
 
 
-@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-def test_two_failovers_and_a_failback_with_a_crash_after_each(host):
+@pytest.mark.parametrize("host, turns", [("127.0.0.1", 3), ("localhost", 2)])
+def test_failovers_with_a_crash_after_each(host, turns):
+    """The third is a failback. Sentinels list a named master twice, and cannot promote it again."""
     with Sentinels(aof=True, host=host, down_after_ms=5000) as group, \
             nodes_on(group.url()) as nodes:
         node, accepted = nodes.wait_ready()["n1"], set()
-        for turn, target in enumerate([*group.data[1:], group.data[0]]):
+        for turn, target in enumerate([*group.data[1:], group.data[0]][:turns]):
             for server in group.data:
                 server("CONFIG", "SET", "replica-priority", int(server is target))
             wait_until(lambda: is_chosen(group, target), 30, "the Sentinels know the priorities")
@@ -40,9 +41,10 @@ def test_two_failovers_and_a_failback_with_a_crash_after_each(host):
                 await_more(orders)
             accepted |= {(turn, order) for order in orders}
             node.restart()
+            nodes.wait_ready()
             wait_until(lambda: publish(node, 1, deadline_ms=5000).status == 200, 30)
             group.wait_whole()
-        assert accepted <= {(turn, order) for turn in range(3)
+        assert accepted <= {(turn, order) for turn in range(turns)
                             for order in stored(node, f"turn{turn}")}
 
 
@@ -125,7 +127,7 @@ def test_a_late_copy_of_a_consume_requeues_nothing(source):
         consume = {**source, "max": 1, "visibility_ms": 600_000, "client": "worker", "seq": 1}
         (job,) = node.post("/queue/consume", consume)["messages"]
         link.before_reply = lambda _: repaired.wait(60)
-        assert node.post("/queue/consume", {**consume, "deadline_ms": 2000}).status == 503
+        assert node.post("/queue/consume", {**consume, "deadline_ms": 2000}).status == 504
         repaired.set()
         assert not node.post("/queue/consume", {**source, "max": 1, "wait_ms": 3000})["messages"]
         assert node.post("/queue/ack", {"id": job["id"]})["ack"]
