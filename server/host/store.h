@@ -81,6 +81,7 @@ struct rk_host_store_answer {
     /* With RK_OK, of a batch: there is no room for more. It was written all the same, since
      * it is decided; calls that grow what is kept are refused until there is. */
     bool is_full;
+    uint64_t bytes_max; /* logical, of all locks and sessions; 0: no limit */
     /* The store is one of several shards, so the node is ready without it. */
     bool is_sharded;
 };

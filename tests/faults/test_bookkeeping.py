@@ -127,8 +127,9 @@ def send_all(rpc, method, requests):
         try:
             results.append(rpc.wait(number))
         except RpcError as error:
-            assert error.code in REJECTIONS, error
-            results.append(None)
+            is_stored = "the route change is stored" in str(error)
+            assert is_stored or error.code in REJECTIONS, error
+            results.append({} if is_stored else None)
     return results
 
 

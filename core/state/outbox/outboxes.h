@@ -26,7 +26,8 @@ struct rk_source {
     uint64_t version; /* of the routes; 0: none were installed */
     uint64_t seq;     /* of the newest entry */
     uint64_t unrouted;
-    struct rk_slice encoded; /* in the arena, like `routes` */
+    struct rk_slice encoded;
+    uint8_t *encoded_bytes; /* owned; outside the arena, which empty routes do not need */
 
     /* Derived. */
     struct rk_outboxes *all;

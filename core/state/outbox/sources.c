@@ -59,14 +59,18 @@ enum rk_status rk_source_set_routes(struct rk_machine *machine, struct rk_source
     struct rk_arena arena;
     struct rk_routes routes;
     rk_arena_init(&arena);
-    struct rk_slice copy = rk_arena_copy(&arena, encoded);
+    uint8_t *bytes = rk_memdup(encoded.data, encoded.size);
+    struct rk_slice copy = rk_slice_of(bytes, encoded.size);
     enum rk_status status =
-        copy.size != 0 ? rk_routes_decode(&routes, copy, &arena) : RK_ENOMEM;
+        bytes != NULL ? rk_routes_decode(&routes, copy, &arena) : RK_ENOMEM;
     if (status != RK_OK) {
         rk_arena_fini(&arena);
+        rk_free(bytes);
         return status;
     }
     rk_arena_fini(&source->arena);
+    rk_free(source->encoded_bytes);
+    source->encoded_bytes = bytes;
     source->arena = arena;
     source->routes = routes;
     source->encoded = copy;
@@ -174,6 +178,7 @@ static void source_free(struct rk_object *object)
         rk_free(RK_CONTAINER(node, struct rk_outbox, name_node));
     }
     rk_arena_fini(&source->arena);
+    rk_free(source->encoded_bytes);
     rk_free(source);
 }
 

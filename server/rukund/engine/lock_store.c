@@ -142,6 +142,16 @@ static struct rk_slice identity_of(struct rk_lock_store *store)
     return rk_slice_of_string(store->identity);
 }
 
+/* Locks must leave room for messages. With their views, they take up to three times their
+ * logical size in Redis. */
+static uint64_t bytes_max_of(const struct rk_lock_store *store)
+{
+    const struct rk_redis_server *server =
+        rk_redis_server_of(store->redis, store->key_slices[0]);
+    if (server == NULL) return 0;
+    return server->maxmemory / (server->memory_used > rk_redis_cache_limit(server) ? 8 : 4);
+}
+
 static void answer(struct rk_lock_store *store, enum rk_status status, const char *text)
 {
     bool is_claim = store->step <= STEP_VERIFY;
@@ -153,6 +163,7 @@ static void answer(struct rk_lock_store *store, enum rk_status status, const cha
     if (status == RK_EFENCE) answer.holder = store->holder;
     if (status == RK_OK) answer.identity = identity_of(store);
     if (status == RK_OK && !is_claim) answer.is_full = store->memory == MEMORY_EXHAUSTED;
+    answer.bytes_max = bytes_max_of(store);
     store->found.identity = answer.identity;
     store->step = STEP_IDLE;
     if (is_claim)

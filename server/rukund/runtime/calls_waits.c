@@ -7,18 +7,21 @@
 /* Measured on a node that is also the leader, and rounded up. */
 enum {
     WAIT_SIZE = 2560,
-    HELD_SIZE = 7 << 10, /* for each module of the broker that holds the request */
+    HELD_SIZE = 9 << 10, /* for each module of the broker that holds the request */
     TOPIC_SIZE = 1280,   /* for each topic of a consume from several */
+    REDIS_TOPIC_SIZE = 3584,
 };
 
-static uint32_t size_of(const struct rk_request *request)
+static uint32_t size_of(const struct rk_calls *calls, const struct rk_request *request)
 {
+    uint32_t topic_size =
+        calls->services->engine->ops->has_host_data ? TOPIC_SIZE : REDIS_TOPIC_SIZE;
     switch (request->op) {
     case RK_OP_QUEUE_JOB: return 2 * HELD_SIZE;
     case RK_OP_QUEUE_WATCH:
     case RK_OP_JOBSET_INFO: return HELD_SIZE;
     default:
-        return request->topics.count > 0 ? HELD_SIZE + request->topics.count * TOPIC_SIZE
+        return request->topics.count > 0 ? HELD_SIZE + request->topics.count * topic_size
                                          : WAIT_SIZE;
     }
 }
@@ -56,7 +59,7 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
     bool has_share = is_within_share(waits, memory, call);
     if (has_share ||
         rk_waiters_reserve_admits(memory->bound, waits->reserve_count, call->other_waits)) {
-        call->wait_size = size_of(request);
+        call->wait_size = size_of(calls, request);
         call->is_in_reserve = !has_share;
         *total_of(waits, call) += call->wait_size;
         waits->unmeasured_size += call->wait_size;

@@ -1,6 +1,7 @@
 #include "host/shard/lock_store/keeper.h"
 
 #include "state/calendar.h"
+#include "state/resources.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -422,8 +423,13 @@ static void store_lost(struct rk_keeper *keeper, const char *text)
     rk_keeper_rewrite(keeper);
 }
 
-static void full_take(struct rk_keeper *keeper, bool is_full)
+static void full_take(struct rk_keeper *keeper, const struct rk_host_store_answer *answer)
 {
+    struct rk_holdings held = {{0}};
+    if (answer->bytes_max != 0) rk_machine_holdings(keeper->machine, &held);
+    bool is_full =
+        answer->is_full ||
+        held.bytes[RK_HOLDS_LOCKS] + held.bytes[RK_HOLDS_SESSIONS] > answer->bytes_max;
     if (is_full && !keeper->is_full)
         rk_loop_log(keeper->loop, RK_LOG_WARN,
                     "locks: the lock store is full; rejecting writes that add data");
@@ -447,7 +453,7 @@ void rk_shard_stored(struct rk_shard *shard, const struct rk_host_store_answer *
         loop->metrics.store_ms += rk_loop_now(loop) - keeper->asked_ms;
         loop->metrics.store_answers++;
         rk_keeper_done(keeper);
-        full_take(keeper, answer->is_full);
+        full_take(keeper, answer);
         keeper->is_stored = true;
         keeper->is_rewriting = false;
         if (answer->identity.size > 0) rk_keeper_mark_take(keeper, answer->identity);

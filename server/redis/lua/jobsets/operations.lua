@@ -191,6 +191,7 @@ local function main()
     if verb == 'open' or verb == 'seal' or verb == 'retain' or verb == 'cancel' then
         local is_new = verb == 'open' and call('HEXISTS', KEYS[RK_KEYS_TOPIC] .. ':sets', name) == 0
         if is_new then begin_overdraft(OVERDRAWN_SHARE - 0.01) end -- the rest is for its jobs
+        if is_new and not has_begun then check_spare_memory() end
         begin(is_new)
     end
     local topic = topic_begin()

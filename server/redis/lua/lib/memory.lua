@@ -3,6 +3,9 @@
 -- Cache entries are rejected from this share of maxmemory.
 local ENTRIES_SHARE = 0.9
 
+-- So are other things that are not messages, from this share.
+local BOOKKEEPING_SHARE = 0.95
+
 -- A full Redis still accepts what frees memory. From this share of maxmemory on it is overdrawn, and
 -- such requests store only the minimum.
 local OVERDRAWN_SHARE = 1.05

@@ -241,7 +241,9 @@ end
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(grows())
+    local adds = grows()
+    if adds then check_spare_memory() end
+    begin(adds)
     answer = admin[ARGV[RK_ARG_OP]](topic_begin())
     if answer[RK_REPLY_STATUS] > RK_OK then return forget(answer) end
     return remember(answer)

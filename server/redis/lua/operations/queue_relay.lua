@@ -21,6 +21,7 @@ function relay.routes(topic)
         set(topic, 'ended', 'yes')
         return answer_of()
     end
+    if topic.is_absent then check_spare_memory() end
     local answer = topic.number == 0 and not_yet(RK_KEYS_END + 1)
     if answer then return answer end
     local unwatched = has_dead_topic and call('HLEN', topic.flight) > 0 and outbox.unwatched(topic)

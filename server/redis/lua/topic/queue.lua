@@ -54,6 +54,13 @@ local function lacks_memory()
     return not has_begun and reply.err:find('OOM', 1, true) ~= nil
 end
 
+-- Rejects a new topic, control or job set before Redis would reject a publish.
+local function check_spare_memory()
+    if is_limited(ARGV) and is_above(BOOKKEEPING_SHARE) then
+        error({err = 'OOM the rest of maxmemory is for messages'})
+    end
+end
+
 local function is_overdrawn() return is_limited(ARGV) and is_above(OVERDRAWN_SHARE) end
 
 -- The size to which a topic, its outboxes or its results may grow in a full Redis.
