@@ -20,7 +20,7 @@ struct rk_waits {
     uint64_t poll_size;       /* of all others */
     uint64_t unmeasured_size; /* of those that began after `measured_us` */
     uint64_t measured_us;
-    uint32_t reserve_count;
+    uint64_t reserve_size; /* of those beyond their share */
 };
 
 struct rk_calls {

@@ -57,13 +57,14 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
     struct rk_waits *waits = &calls->waits;
     const struct rk_memory *memory = calls->services->pressure->memory;
     bool has_share = is_within_share(waits, memory, call);
-    if (has_share ||
-        rk_waiters_reserve_admits(memory->bound, waits->reserve_count, call->other_waits)) {
+    if (has_share || rk_waiters_reserve_admits(memory->bound,
+                                               (uint32_t)(waits->reserve_size / WAIT_SIZE),
+                                               call->other_waits)) {
         call->wait_size = size_of(calls, request);
         call->is_in_reserve = !has_share;
         *total_of(waits, call) += call->wait_size;
         waits->unmeasured_size += call->wait_size;
-        waits->reserve_count += call->is_in_reserve;
+        if (call->is_in_reserve) waits->reserve_size += call->wait_size;
         return true;
     }
     if (request->op == RK_OP_QUEUE_CONSUME) {
@@ -80,7 +81,7 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
 void rk_calls_wait_end(struct rk_calls *calls, struct rk_call *call)
 {
     *total_of(&calls->waits, call) -= call->wait_size;
-    calls->waits.reserve_count -= call->is_in_reserve;
+    if (call->is_in_reserve) calls->waits.reserve_size -= call->wait_size;
     call->wait_size = 0;
     call->is_in_reserve = call->is_denied_wait = false;
 }
