@@ -184,7 +184,8 @@ def test_publishes_outlast_waiting_requests(node, method, fields):
         peak = fullness(node)
         assert peak > before + 0.1
         wait_until(lambda: publishes(node), 10, "a publish")
-        assert rpc.call("lock.acquire", resource="free", owner="o", wait_ms=1000)["granted"]
+        lock = {"resource": "free", "owner": "o", "wait_ms": 1000}
+        wait_until(lambda: node.post("/lock/acquire", lock).status == 200, 10, "a lock")
         if method == "lock.acquire":  # its place in the queue outlasts its connection
             rpc.call("lock.break", resource="held")
             return

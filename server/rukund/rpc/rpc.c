@@ -265,7 +265,10 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;
-    call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
+    call->is_wait =
+        request->wait_ms > 0
+            ? rk_calls_may_wait(rpc->services->calls, request->op, call->call.other_waits)
+            : request->fill_ms > 0;
     connection->in_flight++;
     if (!call->is_wait) set_busy_count(connection, connection->base.busy_count + 1);
     rk_list_push_back(&connection->calls, &call->link);

@@ -53,6 +53,8 @@ uint32_t rk_calls_count(const struct rk_calls *calls);
  * counted nor logged. */
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request);
+/* Whether the node has the memory for a wait, on a connection that has so many already. */
+bool rk_calls_may_wait(struct rk_calls *calls, enum rk_op op, uint32_t other_waits);
 /* Passes a call that access control has allowed to the broker. */
 void rk_calls_submit(struct rk_calls *calls, uint64_t number,
                      const struct rk_request *request);

@@ -31,16 +31,25 @@ static uint64_t *total_of(struct rk_waits *waits, const struct rk_call *call)
     return call->op == RK_OP_LOCK_ACQUIRE ? &waits->lock_size : &waits->poll_size;
 }
 
-static bool is_within_share(struct rk_waits *waits, const struct rk_memory *memory,
-                            const struct rk_call *call)
+static bool is_within_share(struct rk_calls *calls, enum rk_op op)
 {
+    struct rk_waits *waits = &calls->waits;
+    const struct rk_memory *memory = calls->services->pressure->memory;
     if (waits->measured_us != memory->looked_us) waits->unmeasured_size = 0;
     waits->measured_us = memory->looked_us;
-    if (call->op == RK_OP_LOCK_ACQUIRE)
+    if (op == RK_OP_LOCK_ACQUIRE)
         return rk_memory_admits(memory, waits->lock_size, waits->unmeasured_size);
     return memory->bound == 0 ||
            waits->poll_size <=
                rk_polls_share(memory->bound, memory->used + waits->unmeasured_size);
+}
+
+bool rk_calls_may_wait(struct rk_calls *calls, enum rk_op op, uint32_t other_waits)
+{
+    return is_within_share(calls, op) ||
+           rk_waiters_reserve_admits(calls->services->pressure->memory->bound,
+                                     (uint32_t)(calls->waits.reserve_size / WAIT_SIZE),
+                                     other_waits);
 }
 
 void rk_calls_wait_error(struct rk_reply *out, enum rk_op op)
@@ -55,13 +64,9 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
                          struct rk_request *request)
 {
     struct rk_waits *waits = &calls->waits;
-    const struct rk_memory *memory = calls->services->pressure->memory;
-    bool has_share = is_within_share(waits, memory, call);
-    if (has_share || rk_waiters_reserve_admits(memory->bound,
-                                               (uint32_t)(waits->reserve_size / WAIT_SIZE),
-                                               call->other_waits)) {
+    if (rk_calls_may_wait(calls, request->op, call->other_waits)) {
         call->wait_size = size_of(calls, request);
-        call->is_in_reserve = !has_share;
+        call->is_in_reserve = !is_within_share(calls, request->op);
         *total_of(waits, call) += call->wait_size;
         waits->unmeasured_size += call->wait_size;
         if (call->is_in_reserve) waits->reserve_size += call->wait_size;
