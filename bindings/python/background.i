@@ -1,4 +1,4 @@
-/* background.i - the functions of background.h that rukun.background calls. */
+/* background.i - the functions of background.h that background.py calls. */
 %{
 #include <errno.h>
 %}

@@ -3,7 +3,7 @@
 %{
 #define CALL_REPORTER "rukun.call_reporter"
 
-/* Passes the thread's ended calls to rukun.hooks. `pending` identifies a call that did not
+/* Passes the thread's ended calls to hooks.py. `pending` identifies a call that did not
  * block. An exception of a signal handler stays set, or becomes set. */
 static void calls_report(rukun_pending *pending)
 {

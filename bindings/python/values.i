@@ -58,7 +58,7 @@ static PyObject *extension_build(const struct unpack_item *item)
     int64_t seconds = 0;
     uint32_t nanoseconds = 0;
     bool is_timestamp = unpack_timestamp(&seconds, &nanoseconds, item);
-    PyObject *module = PyImport_ImportModule("rukun.extensions");
+    PyObject *module = PyImport_ImportModule("rukun._base.extensions");
     if (module == NULL) return NULL;
     PyObject *object = PyObject_CallMethod(
         module, "decode", "iNN", item->extension,

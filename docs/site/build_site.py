@@ -26,6 +26,9 @@ VALUES = "docker/kubernetes/rukun/values.yaml"
 VALUES_PAGE = "reference/chart-values.md"
 PYTHON_MODULES = ("rukun", "rukun.aio", "rukun.worker", "rukun.outbox", "rukun.otel",
                   "rukun.testing")
+#: mkdocstrings shows no inherited members, so these base classes get their own section.
+PYTHON_BASES = ("rukun._connection.base_client.BaseClient", "rukun.queues.queue.Consumer",
+                "rukun.queues._attempts.base_job.BaseJob")
 
 
 def place_of(source: str) -> str | None:
@@ -59,6 +62,7 @@ def python_reference() -> str:
              "[The Python client](../clients/python.md) shows how to use them."]
     for module in PYTHON_MODULES:
         lines += [f"## {module}", *(f"::: {module}.{name}" for name in exports(module))]
+    lines += ["## Inherited by Client, Queue and Job", *(f"::: {name}" for name in PYTHON_BASES)]
     return "\n\n".join(lines) + "\n"
 
 

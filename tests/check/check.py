@@ -21,6 +21,7 @@ import links
 import lint
 import lint_sdks
 import manual
+import python_layers
 import style
 import timers
 from tree import Tree
@@ -28,7 +29,7 @@ from tree import Tree
 RULES = {
     "layers": lambda tree: itertools.chain(
         layers.check_includes(tree), dependencies.check_cycles(tree),
-        dependencies.check_file_cycles(tree)),
+        dependencies.check_file_cycles(tree), python_layers.check_imports(tree)),
     "sizes": style.check_sizes,
     "calls": style.check_calls,
     "marks": style.check_marks,

@@ -3,6 +3,7 @@
 import pytest
 
 import dependencies
+import python_layers
 from tree import Tree
 
 HIGH = '#include "low/a.h"\nconst int rk_table[] = {1};\nint rk_high(int a,\n    int b)\n{\n}\n'
@@ -57,3 +58,23 @@ def test_a_cycle_of_files_in_librukun(tmp_path, names, found):
 def test_a_module_includes_its_subdirectories(tmp_path, parent, cycles):
     files = {f"{parent}/a.h": '#include "part/b.h"\n', f"{parent}/part/b.h": '#include "../a.h"\n'}
     assert len(findings(dependencies.check_cycles, tmp_path, files)) == cycles
+
+
+TYPED = "from typing import TYPE_CHECKING\nif TYPE_CHECKING:\n    "
+
+
+@pytest.mark.parametrize("path, text, found", [
+    ("locks/b.py", "from .. import errors\nimport os", []),
+    ("locks/b.py", TYPED + "from ..client import Client", ["3: locks may not import client"]),
+    ("locks/b.py", "def f():\n    import rukun.client", ["2: locks may not import client"]),
+    ("caches/c.py", "from rukun.locks import b", ["1: caches may not import locks"]),
+    ("locks/b.py", TYPED + "from .a import A", [
+        "1: this import is in the cycle locks/a.py -> locks/b.py -> locks/a.py",
+        "3: this import is in the cycle locks/b.py -> locks/a.py -> locks/b.py"]),
+    ("new.py", "", ["1: is in no layer: see LAYERS in tests/check/python_layers.py"]),
+])
+def test_the_imports_of_the_python_package_run_one_way(tmp_path, path, text, found):
+    files = {"errors.py": "", "client.py": "from .locks import a", "locks/a.py": "from . import b",
+             "locks/b.py": "", path: text}
+    assert [line.split(":", 1)[1] for line in findings(python_layers.check_imports, tmp_path, {
+        python_layers.PACKAGE + name: text for name, text in files.items()})] == found

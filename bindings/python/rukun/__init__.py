@@ -20,31 +20,33 @@ Durations are seconds or timedeltas. Failures are exceptions, subclasses of `ruk
 For asyncio there is `rukun.aio`."""
 
 from . import _rukun
-from .cache import Cache, Entry
-from .client import Client, deadline
-from .election import Election, Leader, Leadership
-from .errors import (
-    Busy, Cancelled, CannotConnect, Closed, Corrupt, Deadlock, Dropped, Error, Exists,
-    Forbidden, Forked, Full, Gone, HungHandlers, InputOutputError, Invalid, JobFailed, JobTimeout,
-    LimitReached, LockHeld, LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound,
-    NotLeader, NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
-    RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
-    Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
-)
-from .extensions import Extension
-from .hooks import CallInfo, Connection
-from .job import Snooze
-from .jobsets import JobSet
-from .limiter import Decision, Limiter
-from .lock import Lock
-from .messages import Message, carry
-from .near import Near, NearCache
-from .queue import Job, Queue
-from .queues import Queues
+from ._base import stored_names as _stored_names, values as _values
+from ._base.extensions import Extension
+from ._base.serializers import Serializer, TypedSerializer
+from ._connection.base_client import deadline
+from ._connection.reports import CallInfo, Connection
+from .caches.cache import Cache, Entry
+from .caches.near import Near, NearCache
+from .client import Client
+from .errors import (Busy, Cancelled, CannotConnect, Closed, Corrupt, Deadlock, Dropped, Error,
+                     Exists, Forbidden, Forked, Full, Gone, HungHandlers, InputOutputError, Invalid,
+                     JobFailed, JobTimeout, LimitReached, LockHeld, LockLost, LockTimeout,
+                     MethodNotAllowed, NotConvertible, NotFound, NotLeader, NotOwner, OutOfBounds,
+                     OutOfMemory, OutcomeUnknown, Paused, ProtocolError, RateLimited,
+                     SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
+                     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken)
+from .limiters.limiter import Decision, Limiter
+from .locks.election import Election, Leader, Leadership
+from .locks.lock import Lock
+from .queues._attempts.base_job import Snooze
+from .queues.job import Job
+from .queues.jobset import JobSet
+from .queues.messages import Message, carry
+from .queues.queue import Queue
+from .queues.queues import Queues
+from .queues.schedule import Schedule
+from .queues.selection import Selection, Tenant
 from .records import JobSetInfo, JobSetResult, JobStatus, Published
-from .schedule import Schedule
-from .selection import Selection, Tenant
-from .serializers import Serializer, TypedSerializer
 from .tasks import AsyncTicket, Task, Ticket
 
 __version__: str = _rukun.version()
@@ -64,3 +66,6 @@ __all__ = [
     "JobSetResult", "Extension", "AsyncTicket", "JobFailed", "Task", "Ticket", "Selection",
     "Tenant",
 ]
+
+_stored_names.keep_in_pickles(CallInfo, Connection, Decision, Entry, Extension, Leader, Message,
+                              Near, Snooze, _values.Json)

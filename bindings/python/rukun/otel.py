@@ -9,9 +9,12 @@ import importlib
 import time
 from typing import Any
 
-from . import __version__, errors, failures, hooks, messages, tracing
-from .hooks import CallInfo
-from .job import BaseJob
+from . import __version__, errors
+from ._base import failures
+from ._connection import hooks, tracing
+from ._connection.reports import CallInfo
+from .queues import messages
+from .queues._attempts.base_job import BaseJob
 
 __all__ = ["instrument", "uninstrument"]
 
@@ -58,6 +61,7 @@ def _is_traced() -> bool:
 class _Span(tracing.Span):
     def __init__(self, span: Any, parent: Any = None, is_sending: bool = False):
         self._span = span
+        self._recorded = 0  # the ID of the exception that has an event
         self._token = context.attach(trace.set_span_in_context(span, parent))
         self._was_sending = _is_sending.get()
         _is_sending.set(is_sending)
@@ -70,11 +74,20 @@ class _Span(tracing.Span):
         self._span.set_attribute("messaging.batch.message_count", len(ids))
         return ids
 
-    def fail(self, failure: tracing.Failure) -> None:
-        if isinstance(failure.reason, BaseException):
+    def leave(self, error: BaseException | None) -> None:
+        _is_sending.set(self._was_sending)
+        context.detach(self._token)
+        if isinstance(error, Exception):
+            self._span.record_exception(error)
+            self._recorded = id(error)
+
+    def finish(self, outcome: str, failure: tracing.Failure | None) -> None:
+        self._span.set_attribute("messaging.rukun.outcome", outcome)
+        if failure is not None and isinstance(failure.reason, BaseException):
             self._record(failure.reason)
-        else:
+        elif failure is not None:
             self._set_error(failure.method, failures.reason_of(str(failure.reason or "")))
+        self._span.end()
 
     def _set_error(self, kind: str, description: str | None) -> None:
         self._span.set_attribute("error.type", kind)
@@ -84,12 +97,12 @@ class _Span(tracing.Span):
         kind = type(error)
         name = f"{kind.__module__}.{kind.__qualname__}".removeprefix("builtins.")
         has_code = isinstance(error, errors.Error) and not isinstance(error, errors.JobTimeout)
-        self._span.record_exception(error)
+        if id(error) != self._recorded:
+            self._span.record_exception(error)
         self._set_error(getattr(error, "code") if has_code else name, kind.__name__)
 
     def end(self, error: BaseException | None) -> None:
-        _is_sending.set(self._was_sending)
-        context.detach(self._token)
+        self.leave(None)
         if isinstance(error, Exception):  # a cancellation or an exit is no failure
             self._record(error)
         self._span.end()

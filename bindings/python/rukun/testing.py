@@ -14,6 +14,7 @@ A test can import this module before it is loaded as a plugin, hence PYTEST_DONT
 
 from __future__ import annotations
 
+import collections
 import functools
 import importlib.util
 import os
@@ -27,10 +28,12 @@ import types
 from collections.abc import Generator, Iterable
 from typing import Any
 
-from . import errors, notices, values
+from . import errors
+from ._base import clock, notices, values
 from .client import Client
+from .queues._attempts.attempt import Outcome
 from .worker import Worker
-from .worker.draining import DrainingRunner
+from .worker._serving.draining import DrainingRunner, Tally
 
 _START_SECONDS = 10.0
 # Its input closes when the tests' process exits, however that happens.
@@ -99,8 +102,8 @@ class Node:
             ["/bin/sh", "-c", _WATCHDOG, str(self._process.pid), self._folder],
             stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
             start_new_session=True)
-        until = time.monotonic() + _START_SECONDS
-        while time.monotonic() < until and self._process.poll() is None:
+        until = clock.now() + _START_SECONDS
+        while clock.now() < until and self._process.poll() is None:
             try:
                 with self.client(deadline=0.5) as client:
                     client.call("lock.info", resource="-")
@@ -143,19 +146,27 @@ class Node:
         self.close()
 
 
-def drain(app: Worker, *, topics: Iterable[str] | None = None,
-          timeout: values.Duration = 60) -> None:
+def drain(app: Worker, *, topics: Iterable[str] | None = None, timeout: values.Duration = 60,
+          raise_errors: bool = False) -> collections.Counter[Outcome]:
     """Runs the worker, with its lifespan and middleware, until none of its jobs is left. Delayed
     jobs, retries and snoozes run at once, in the order in which they are due, and a handler's
     `limit` does not apply. Dead letters and paused jobs stay.
 
+    Returns the number of attempts for each `Job.outcome`, such as {"failed": 2, "done": 1}.
     Raises RuntimeError after 1,000 deliveries of one job, and TimeoutError after `timeout` seconds.
 
-    topics: runs only these. Default: all that have a handler."""
+    topics: runs only these. Default: all that have a handler.
+    raise_errors: at the end, raises the error of the first job that became a dead letter."""
     if not isinstance(app, Worker):
         raise TypeError(f"app: expected a rukun.worker.Worker, got {type(app).__name__}")
     seconds = values.positive(timeout, "timeout") / 1000
-    app._run(functools.partial(DrainingRunner, seconds), topics, {}, None)
+    if not isinstance(raise_errors, bool):
+        raise TypeError(f"raise_errors: expected bool, got {type(raise_errors).__name__}")
+    tally = Tally()
+    app._run(functools.partial(DrainingRunner, seconds, tally), topics, {}, None)
+    if raise_errors and tally.error is not None:
+        raise tally.error
+    return tally.counts
 
 
 if importlib.util.find_spec("pytest") is not None:

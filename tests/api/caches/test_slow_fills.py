@@ -60,7 +60,7 @@ def memoized_in_asyncio(endpoint, function):
 
 @pytest.mark.parametrize("call", [memoized, memoized_in_asyncio])
 def test_memoize_runs_the_function_only_with_a_token(cluster, monkeypatch, call):
-    monkeypatch.setattr("rukun.memoize._FILL_MS_MIN", 1000)
+    monkeypatch.setattr("rukun.caches._filling.memoize._FILL_MS_MIN", 1000)
     starts, may_return, began = [], threading.Event(), time.monotonic()
 
     def report():

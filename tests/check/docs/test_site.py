@@ -74,6 +74,7 @@ def test_the_go_reference_has_every_function(site):
 
 @pytest.mark.parametrize("page, anchor, text", [
     ("python", "rukun.client.Client.lock", "Durations|wait"),
+    ("python", "rukun._connection.base_client.BaseClient.call", "Any operation by its name"),
     ("python", "rukun.worker.Worker", "handler"),
     ("go", "cachefill", "one caller in the cluster runs compute"),
     ("go", "nodereset", "Reset restarts the node without data"),

@@ -15,13 +15,15 @@ import re
 from collections.abc import Callable, Iterator
 
 PYTHON = "bindings/python/rukun/"
-#: The copies of the logic, and the drivers that run them. Only Python has handling/follow_ups.py
-#: and handling/returned.py.
+#: The copies of the logic, and the drivers that run them. Only Python has follow_ups.py,
+#: restarts.py and returned.py.
 COPIES = {
     "python,asyncio": [PYTHON + name for name in (
-        "handling/[!fr]*.py", "handling/results.py",
-        "memoize.py", "memoize_stale.py", "jobsets/submission.py",
-        "jobsets/retention.py", "runner.py", "aio/runner.py", "aio/memoize.py")],
+        "queues/_running/[!_fr]*.py", "queues/_running/runner*.py", "_connection/waits.py",
+        "queues/_attempts/nesting.py", "queues/_attempts/progress.py",
+        "queues/_attempts/results.py", "queues/_jobsets/submission.py",
+        "queues/_jobsets/retention.py", "caches/_filling/memoize.py",
+        "caches/_filling/memoize_async.py", "caches/_filling/memoize_stale.py")],
     "lua,openresty": [f"bindings/lua/rukun/{name}.lua"
                       for name in ("handlers", "memoize", "stale", "submission")],
     "c": [f"clients/c/src/{name}.c" for name in (

@@ -8,7 +8,7 @@ import pytest
 import rukun
 from celery import Celery
 from kombu_rukun.beat import RukunScheduler
-from rukun import notices
+from rukun._base import notices
 
 pytest_plugins = ["transport_support"]
 

@@ -20,7 +20,7 @@ def django_settings() -> None:
 
 @pytest.fixture(autouse=True)
 def forget_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
-    from rukun import notices
+    from rukun._base import notices
     monkeypatch.setattr(notices, "_logged", {})
 
 

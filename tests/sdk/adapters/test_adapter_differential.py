@@ -165,7 +165,7 @@ def test_limits(url: str, redis_url: str, monkeypatch: pytest.MonkeyPatch, strat
     now, chance, server = [1e9], random.Random(seed), redis.from_url(redis_url)
     for module in limits.strategies, limits.storage.redis, rukun.backends.limits:
         monkeypatch.setattr(module, "time", types.SimpleNamespace(time=lambda: now[0]))
-    monkeypatch.setattr("rukun.backends.windows.SEGMENT_HITS", 3)
+    monkeypatch.setattr("rukun.backends._shared.windows.SEGMENT_HITS", 3)
     theirs, ours = Limits(strategy, redis_url), Limits(strategy, url)
 
     def advance(seconds: int) -> None:

@@ -9,7 +9,7 @@ import pytest
 import rukun
 from django.core.exceptions import ImproperlyConfigured
 from harness.conformance.deployment import Deployment
-from rukun.backends import store
+from rukun.backends._shared import store
 from rukun.backends.cachelib import RukunCache
 
 pytestmark = pytest.mark.filterwarnings("ignore::django.core.cache.CacheKeyWarning")

@@ -108,11 +108,11 @@ def test_a_hit_that_is_overtaken_counts_the_other_one(url: str, strategy: str) -
 
 
 def test_an_evicted_segment_admits_no_more_hits(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("rukun.backends.windows.SEGMENT_HITS", 2)
+    monkeypatch.setattr("rukun.backends._shared.windows.SEGMENT_HITS", 2)
     store = rukun.backends.limits.RukunStorage(url)._store
 
     def window(now: float) -> Any:
-        return rukun.backends.windows.MovingWindow(store, "key{}".format, 10_000, now)
+        return rukun.backends._shared.windows.MovingWindow(store, "key{}".format, 10_000, now)
     assert [window(now).acquire(3, 1) for now in (0, 5000, 6000, 7000)] == [True] * 3 + [False]
     assert window(12_000).usage() == (5000, 2)
     assert store.cache.invalidate("key/moving/") == 1

@@ -1,6 +1,8 @@
 """`rukun.testing.drain`. Every delay here is far longer than a test may take."""
 
+import asyncio
 import threading
+import time
 
 import pytest
 import rukun
@@ -129,3 +131,46 @@ def test_endless_work_raises_at_the_timeout(app, topic, kind):
     with pytest.raises(TimeoutError, match="jobs are left"):
         drain(app, timeout=0.2)
     ended.set()
+
+
+@pytest.mark.parametrize("ending, error, text", [
+    (lambda job: {}["key"], KeyError, "key"),
+    (lambda job: job.reject("no paper"), rukun.JobFailed, "is dead: no paper")])
+def test_it_can_raise_the_error_of_a_dead_letter(app, topic, ending, error, text):
+    app.handler(topic, retries=1)(lambda job: ending(job) if job.data else None)
+    app.client.queue(topic).publish(False)
+    assert drain(app, raise_errors=True) == {"done": 1}
+    app.client.queue(topic).publish(True)
+    with pytest.raises(error, match=text):
+        drain(app, raise_errors=True)
+
+
+@pytest.fixture(params=[1e9, 3e9], ids=["past", "future"])
+def freeze(request, monkeypatch):
+    """Stops the clocks as freezegun does."""
+    def freeze():
+        for name in "time", "monotonic":
+            monkeypatch.setattr(time, name, lambda: request.param)
+    return freeze
+
+
+def test_a_frozen_clock_changes_neither_the_order_nor_the_timeouts(app, topic, freeze):
+    runs = []
+
+    @app.handler(topic)
+    async def handle(job):
+        await asyncio.wait([asyncio.Future()], timeout=0.001)  # The loop's timers still expire.
+        runs.append(job.data)
+        delays = {"welcome": {"tips": DAY, "survey": 14 * DAY - 1800}}.get(job.data, {})
+        return [rukun.Message(topic, name, delay=delay) for name, delay in delays.items()]
+
+    @app.handler(f"{topic}/hangs", timeout=0.6, retries=0)
+    async def hang(job):
+        await asyncio.Event().wait()
+
+    app.client.queue(topic).publish("welcome", delay=3600)
+    app.client.queue(topic).publish("end", delay=14 * DAY)
+    app.client.queue(f"{topic}/hangs").publish(None)
+    freeze()
+    assert drain(app) == {"done": 4, "dead": 1}
+    assert runs == ["welcome", "tips", "end", "survey"]

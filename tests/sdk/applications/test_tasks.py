@@ -230,3 +230,33 @@ def test_a_payload_that_would_change_names_the_field(kind, payload, problem):
     with pytest.raises(ValueError) as raised:
         rukun.Task("t", kind).encode(payload)
     assert str(raised.value) == f"the payload of 't' is invalid: {problem}"
+
+
+@pytest.mark.parametrize("is_in_set", [False, True])
+def test_results_share_requests_and_hold_no_slots(connect, topic, is_in_set):
+    calls, task = [], rukun.Task(topic, int, result=str)
+    app = Worker(connect(on_call=calls.append), concurrency=10)
+    queue, results = app.client.queue(topic), [f"{n}" * (300 if n == 7 else 1) for n in range(100)]
+
+    @app.handler(task)
+    async def handle(job):
+        if job.data == 5:
+            app.client.queue(topic).cancel(job.message_id)  # Its batch does not confirm it.
+        return results[job.data]
+
+    if is_in_set:
+        queue.jobset("set").open()
+    ids = queue.publish_many(range(100), jobset="set" if is_in_set else None)
+    assert drain(app) == {"done": 99, "cancelled": 1}
+    assert sum(call.operation == "queue.ack" for call in calls) < 80
+    results[5] = None
+    assert [queue.status(id).result for id in ids] == results
+
+
+def test_a_result_that_the_cluster_rejects_fails_the_attempt(app, topic):
+    task = rukun.Task(topic, int, result=str)
+    app.handler(task, retries=0)(lambda job: "x" * (8 << 20))
+    ticket = task.publish(app.client, 1)
+    assert drain(app) == {"dead": 1}
+    with pytest.raises(rukun.JobFailed, match="TooLarge|OutOfBounds"):
+        ticket.result()

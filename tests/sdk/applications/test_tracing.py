@@ -93,7 +93,8 @@ def test_the_spans_follow_the_messaging_conventions(client, topic, traces):
     assert (process.kind, process.attributes) == (SpanKind.CONSUMER, common | {
         "messaging.operation.name": "process", "messaging.operation.type": "process",
         "messaging.message.id": id, "messaging.message.body.size": 5,
-        "messaging.rukun.attempt": 1, "messaging.rukun.tenant": "acme"})
+        "messaging.rukun.attempt": 1, "messaging.rukun.tenant": "acme",
+        "messaging.rukun.outcome": "done"})
     assert process.parent.span_id == process.links[0].context.span_id == one.context.span_id
 
 

@@ -8,6 +8,7 @@ import threading
 
 import pytest
 import rukun
+from harness.rukun_cluster import wait_until
 from rukun.testing import drain
 from rukun.worker import Worker
 
@@ -170,3 +171,97 @@ def test_an_unfinished_handler_is_cancelled_before_the_lifespan_ends(client, top
     client.queue(topic).publish(None)
     assert not app.run(stop=stop)
     assert (events, client.queue(topic).info()["ready"]) == (["cancelled", "closed"], 1)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_each_job_gets_a_copy_of_the_context_of_an_async_lifespan(client, topic, is_async):
+    seen = []
+
+    async def lifespan(_):
+        token = TENANT.set("of the lifespan")
+        yield
+        TENANT.reset(token)
+
+    def handle(job):
+        seen.append(TENANT.get(None))
+        TENANT.set("of an earlier job")
+
+    async def handle_async(job):
+        handle(job)
+
+    app = Worker(client, lifespan=lifespan, concurrency=1)
+    app.handler(topic)(handle_async if is_async else handle)
+    client.queue(topic).publish_many(range(3))
+    drain(app)
+    assert seen == ["of the lifespan"] * 3
+
+
+def test_a_lifespan_that_is_cancelled_stops_the_worker_and_closes_last(client, topic):
+    events = []
+
+    async def lifespan(_):
+        with contextlib.suppress(asyncio.CancelledError):
+            yield asyncio.current_task()
+        events.append("closed")
+
+    app = Worker(client, lifespan=lifespan)
+
+    @app.handler(topic, retries=0)
+    async def handle(job):
+        app.state.cancel()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            events.append("cancelled")
+
+    client.queue(topic).publish(None)
+    with pytest.raises(RuntimeError, match="the lifespan ended while the worker was running"):
+        app.run()
+    assert (events, client.queue(topic).info()["ready"]) == (["cancelled", "closed"], 1)
+
+
+def test_async_handlers_hold_no_threads_also_beside_blocking_ones(client, topic):
+    app, count, threads, gate = Worker(client, concurrency=200), 200, [], asyncio.Event()
+    app.handler(f"{topic}/blocking")(print)
+
+    @app.handler(topic, timeout=3600)
+    async def handle(job):
+        threads.append(threading.active_count())
+        if len(threads) == count:
+            gate.set()
+        await gate.wait()
+
+    client.queue(topic).publish_many(range(count))
+    before = threading.active_count()
+    assert drain(app) == {"done": count}
+    assert max(threads) - before < 10
+
+
+def test_a_blocked_loop_stops_neither_a_timeout_nor_blocking_handlers(app, topic):
+    queue, has_run = app.client.queue, threading.Event()
+    app.handler(f"{topic}/blocking")(lambda job: has_run.set())
+
+    @app.handler(f"{topic}/behind")
+    async def behind(job):
+        pass
+
+    @app.handler(topic, timeout=0.05, retries=0)
+    async def block(job):
+        queue(f"{topic}/behind").publish(None)
+        wait_until(lambda: queue(f"{topic}/behind").info()["in_flight"])
+        wait_until(lambda: queue(topic).info()["dead"])
+        queue(f"{topic}/blocking").publish(None)
+        wait_until(has_run.is_set)
+
+    queue(topic).publish(None)
+    assert drain(app) == {"dead": 1, "done": 2}
+
+
+def test_a_blocking_decorator_can_set_a_variable_for_an_async_handler(app, topic):
+    async def handle(job):
+        assert TENANT.get() == "acme"
+
+    app.handler(topic, retries=0)(
+        functools.wraps(handle)(lambda job: (TENANT.set("acme"), handle(job))[1]))
+    app.client.queue(topic).publish(None)
+    assert drain(app) == {"done": 1}

@@ -7,7 +7,8 @@ import threading
 import pytest
 import rukun
 import rukun.aio
-from rukun import _rukun, failures
+from rukun import _rukun
+from rukun._base import failures
 
 
 class Unprintable(Exception):

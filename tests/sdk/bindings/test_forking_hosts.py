@@ -15,7 +15,8 @@ from harness.rukun_cluster import Cluster
 PRELUDE = """
 import ctypes, os, queue, socket, threading, uuid
 import rukun
-from rukun import _rukun, dropped
+from rukun import _rukun
+from rukun.locks._holding import dropped
 name = uuid.uuid4().hex
 host, script = socket.socketpair()
 wake = _rukun.losses_wake
@@ -163,7 +164,7 @@ def test_a_child_exits_silently_with_an_inherited_loop(environment):
     done = subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent("""
         import sys, types
         app = sys.modules["app"] = types.ModuleType("app")
-        process = sys.modules["rukun.process"] = sys.modules.pop("rukun.process")
+        process = sys.modules["rukun._base.process"] = sys.modules.pop("rukun._base.process")
         for module in (app, process):
             ctypes.pythonapi.Py_IncRef(ctypes.py_object(module))
         client.queue(name).publish(1)

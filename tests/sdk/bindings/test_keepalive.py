@@ -40,7 +40,7 @@ def next_extension(node):
 @pytest.mark.parametrize("end", [
     lambda jobs: jobs[0].ack(), lambda jobs: jobs[0].ack("result"), lambda jobs: jobs[0].nack(),
     lambda jobs: jobs[0].reject(), lambda jobs: jobs[0].release(),
-    lambda jobs: jobs[0]._client.call("queue.ack", ids=["d1"]),
+    lambda jobs: jobs[0]._attempt.client.call("queue.ack", ids=["d1"]),
     lambda jobs: jobs[0].stop_keepalive(), lambda jobs: jobs.pop(0),
 ], ids=["ack", "result", "nack", "reject", "release", "call", "stop", "drop"])
 def test_extension_stops_with_the_job(node, queue, end):

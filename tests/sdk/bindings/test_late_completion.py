@@ -5,7 +5,7 @@ import asyncio
 import pytest
 import rukun
 import rukun.aio
-from rukun.arrivals import Arrival
+from rukun._connection.arrivals import Arrival
 
 
 def test_a_lock_that_expired_before_its_task_resumed(cluster):

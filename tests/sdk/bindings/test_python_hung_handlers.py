@@ -10,7 +10,7 @@ import pytest
 import rukun
 import rukun.aio
 from harness.rukun_cluster import Cluster, wait_until
-from rukun.handling import live
+from rukun.queues._running import live
 from rukun.worker import Worker
 
 pytestmark = pytest.mark.parametrize("kind", ["threads", "asyncio", "worker"])

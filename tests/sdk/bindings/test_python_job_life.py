@@ -12,7 +12,7 @@ import rukun
 import rukun.aio
 from fake_node import SILENCE, FakeNode, Problem, delivery
 from harness.rukun_cluster import Cluster, wait_until
-from rukun.handling import waits
+from rukun._connection import waits
 from rukun.worker import Worker
 from test_python_worker import running
 
@@ -83,7 +83,7 @@ def test_a_timeout_ends_waits_but_no_other_calls(
 def test_the_cleanup_after_a_timeout_can_take_only_a_free_lock(
         real: rukun.Client, queue: rukun.Queue, monkeypatch: pytest.MonkeyPatch, kind: str,
         is_free: bool) -> None:
-    monkeypatch.setattr("rukun.handling.waits.CLEANUP_SECONDS", 60 if is_free else 0.05)
+    monkeypatch.setattr("rukun._connection.waits.CLEANUP_SECONDS", 60 if is_free else 0.05)
     stop: Any = threading.Event() if kind == "threads" else asyncio.Event()
     twin, taken = rukun.aio.Client(real), []
 

@@ -50,7 +50,8 @@ def test_a_failing_iterator_leaves_the_set_open(queue: rukun.Queue) -> None:
 
 def test_a_repeat_ignores_key_order_and_injected_headers(
         queue: rukun.Queue, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("rukun.messages._carriers", [lambda to: to.update(b3=uuid.uuid4().hex)])
+    monkeypatch.setattr("rukun.queues.messages._carriers",
+                        [lambda to: to.update(b3=uuid.uuid4().hex)])
     for data in {"a": 1, "b": 2}, {"b": 2, "a": 1}:
         step = rukun.Message("next", data, unique="u", deliver_at=4e9, headers={"own": "1"})
         assert queue.jobset("a").submit([data], on_success=step).total == 1

@@ -11,7 +11,7 @@ import zoneinfo
 import pytest
 import rukun
 import rukun.aio
-from rukun import paging
+from rukun._connection import paging
 from harness.rukun_cluster import Cluster, wait_until
 
 PRICE = decimal.Decimal("9.90")
@@ -28,7 +28,7 @@ class Blocking:
             value = self._loop.run_until_complete(value)
         if isinstance(value, list):
             return [self._wrap(item) for item in value]
-        is_async = type(value).__module__.startswith("rukun.aio")
+        is_async = type(value).__module__.endswith(("rukun.aio", "_async"))
         return Blocking(value, self._loop) if is_async else value
 
     def __getattr__(self, name):

@@ -11,7 +11,8 @@ import msgpack
 import pytest
 import rukun
 from fake_node import SILENCE, FakeNode, Problem
-from rukun import _rukun, errors, values
+from rukun import _rukun, errors
+from rukun._base import values
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 HEADER = "".join(path.read_text()

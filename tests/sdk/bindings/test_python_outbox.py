@@ -18,8 +18,9 @@ import pytest
 import rukun
 from commands import Command
 from harness.postgres import Postgres
-from rukun.outbox import Outbox, checks, connectors
-from rukun.outbox.publisher import Publisher
+from rukun.outbox import Outbox
+from rukun.outbox._relaying import checks, connectors, drivers, table
+from rukun.outbox._relaying.publisher import Publisher
 from harness.rukun_cluster import Cluster, wait_until
 
 outbox = Outbox()
@@ -313,7 +314,7 @@ def test_a_row_that_cannot_be_deleted_is_published_once(db, client, topic, caplo
 def test_a_failure_between_publish_and_delete_publishes_once(db, client, topic, monkeypatch):
     db.add(topic, 1, 2, 3)
     with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
-        patch.setattr(rukun.outbox.table.Table, "delete", lambda table, db, rows: rows and 1 / 0)
+        patch.setattr(table.Table, "delete", lambda own, db, rows: rows and 1 / 0)
         outbox.relay(db.url, client, once=True)
     assert (stored(client, topic), db.count()) == ([1, 2, 3], 3)
     db.add(topic, 4)
@@ -434,7 +435,7 @@ def test_ids_that_commit_out_of_order(db, client, topic):
 def test_a_relay_skips_a_topic_that_another_one_has_claimed(db, client, topic):
     db.add(topic, 1)
     db.add(f"{topic}-other", 2)
-    assert outbox._table.claim(rukun.outbox.drivers.adapt(db.connection), topic)
+    assert outbox._table.claim(drivers.adapt(db.connection), topic)
     assert outbox.relay(db.url, client, once=True) == 1
     db.connection.rollback()
     assert outbox.relay(db.url, client, once=True) == 1

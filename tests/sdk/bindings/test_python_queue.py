@@ -129,7 +129,7 @@ def test_stale_ack_is_heard_of(node, queue):
 def clock(monkeypatch):
     """The clock by which `consume` ages its jobs. Only the test advances `now`."""
     fake = types.SimpleNamespace(now=time.monotonic(), monotonic=lambda: fake.now)
-    monkeypatch.setattr("rukun.queue.time", fake)
+    monkeypatch.setattr("rukun.queues.queue.time", fake)
     return fake
 
 
@@ -163,7 +163,7 @@ def test_take_and_operations(node, queue):
 
 
 def test_run_handles_extends_and_stops_gracefully(node, queue, monkeypatch):
-    monkeypatch.setattr("rukun.runner.POLL_SECONDS", NEVER)
+    monkeypatch.setattr("rukun.queues._running.runner.POLL_SECONDS", NEVER)
     ready = [delivery(i) for i in range(1, 5)]
     lock = threading.Lock()
 

@@ -2,7 +2,7 @@
 
 import pytest
 import rukun
-from rukun import reserve
+from rukun._connection import reserve
 
 
 def error(kind, **attributes):

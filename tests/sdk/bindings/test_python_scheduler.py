@@ -6,10 +6,11 @@ from typing import Any
 
 import pytest
 import rukun
-from rukun.handling import waits
-from rukun.handling.limits import Limits
-from rukun.handling.scheduler import Fetch, Requeue, Scheduler, Send, Start, Steps, Wait
-from rukun.job import BaseJob
+from rukun._connection import waits
+from rukun.queues._attempts import requests
+from rukun.queues._attempts.base_job import BaseJob
+from rukun.queues._running.limits import Limits
+from rukun.queues._running.scheduler import Fetch, Requeue, Scheduler, Send, Start, Steps, Wait
 
 NUMBERS = itertools.count()
 
@@ -22,7 +23,7 @@ def job(**attributes: Any) -> BaseJob:
 
 
 def postponed(which: BaseJob, delay_ms: int) -> Send:
-    return Send(which, ("queue_postpone", (which.id, delay_ms)))
+    return Send(which, requests.postponement(which, delay_ms / 1000))
 
 
 def advance(steps: Steps[Any], outcome: Any = None) -> Any:
@@ -80,7 +81,7 @@ def test_abandoned_handlers_and_held_back_acks_pause_their_topic() -> None:
     worker.time_out(hung)
     assert worker.go().skipped == set()
     worker.go([acking])
-    acking._acking_since, worker.now = 0, 1
+    acking._attempt.acking_since, worker.now = 0, 1
     worker.scheduler.tick()
     assert worker.go() == Fetch({"a"}, 1, 1)
     worker.scheduler.leave(hung)

@@ -15,7 +15,8 @@ import rukun
 import rukun.aio
 import rukun.testing
 from harness.rukun_cluster import Cluster, wait_until
-from rukun import dropped, notices
+from rukun._base import notices
+from rukun.locks._holding import dropped
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 Log = pytest.LogCaptureFixture

@@ -100,7 +100,7 @@ async def forever(topic):
         await run_async(topic)
 async def main():
     await asyncio.gather(forever('idle'), forever('work'))
-rukun.restarts.EXIT_SECONDS = 0
+rukun.queues._running.restarts.EXIT_SECONDS = 0
 asyncio.run(main())
 """), (0, """
 def forever():
@@ -122,7 +122,7 @@ def test_a_loop_around_run_ends_after_its_job(node, code, script):
 
 def test_a_program_that_continues_is_warned_and_can_run_another_topic(node):
     script = """
-rukun.restarts.EXIT_SECONDS = 0
+rukun.queues._running.restarts.EXIT_SECONDS = 0
 run('idle')
 sys.stdin.readline()
 stop = threading.Event()
@@ -140,7 +140,7 @@ say('cleaned up')
 @pytest.mark.parametrize("first", ["None", "threading.Event()"])
 def test_a_last_run_with_stop_is_not_a_restart(node, first):
     script = f"""
-rukun.restarts.EXIT_SECONDS = 600
+rukun.queues._running.restarts.EXIT_SECONDS = 600
 run('idle', stop={first})
 stop = threading.Event()
 threading.Timer(0.1, stop.set).start()

@@ -4,7 +4,7 @@ import threading
 
 import rukun
 from harness.rukun_cluster import wait_until
-from rukun.handling import nesting
+from rukun.queues._attempts import nesting
 from test_python_memoize import endpoint, name  # noqa: F401
 
 

@@ -12,7 +12,7 @@ from typing import Any, Literal, NamedTuple
 
 import rukun
 import rukun.aio
-from rukun.entries import is_too_large
+from rukun.caches._requests.entries import is_too_large
 
 from .framework import base, normalize_json, signals
 from .records import NotCommitted, Record, log

@@ -27,8 +27,9 @@ from django.core.cache.backends.base import (  # type: ignore[import]
     DEFAULT_TIMEOUT, BaseCache)
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.utils.module_loading import import_string  # type: ignore[import]
-from rukun import entries, process
-from rukun.backends.store import Store
+from rukun._base import process
+from rukun.backends._shared.store import Store
+from rukun.caches._requests import entries
 
 from . import cache_options, locks, patterns, scanning, sessions
 from .clients import shared_client

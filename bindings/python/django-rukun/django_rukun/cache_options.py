@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from django.conf import settings  # type: ignore[import]
-from rukun.backends import settings as checks, store
+from rukun.backends._shared import settings as checks, store
 
 #: Limits that the cluster enforces itself, and options that only tune a connection to Redis.
 _UNNEEDED = ("MAX_ENTRIES", "CULL_FREQUENCY", "CLIENT_CLASS", "CLOSE_CONNECTION",

@@ -16,7 +16,8 @@ from typing import Any
 
 import rukun
 from django.db import connections  # type: ignore[import]
-from rukun import errors, process
+from rukun import errors
+from rukun._base import process
 
 from .records import log
 

@@ -9,7 +9,8 @@ from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
 import rukun
-from rukun import notices, retries
+from rukun._base import notices
+from rukun._connection import retries
 
 from .cache_options import setting
 from .sessions import decides_session

@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import rukun
-from rukun import _rukun, grants
+from rukun import _rukun
+from rukun.locks._holding import grants
 
 _LEASE_MIN, _LEASE_MAX = 0.1, 86400.0
 _WAIT_MAX = 600.0
@@ -113,6 +114,8 @@ class SessionLock(rukun.Lock):
     """A lock that is held until it is released, its process ends, or `timeout` expires.
 
     It behaves like its base class until it is given one of redis-py's arguments."""
+
+    _client: rukun.Client
 
     def __init__(self, lock: rukun.Lock, waiting: _Waiting | None,
                  timeout: float | None = None) -> None:

@@ -18,7 +18,7 @@ from typing import Any
 import rukun
 from django.conf import settings  # type: ignore[import]
 from django.utils.module_loading import import_string  # type: ignore[import]
-from rukun import reserve
+from rukun._connection import reserve
 
 from .framework import base
 

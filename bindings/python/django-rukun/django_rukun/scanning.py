@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from rukun import entries, values
-from rukun.backends.store import Store, is_chunk
+from rukun._base import values
+from rukun.backends._shared.store import Store, is_chunk
+from rukun.caches._requests import entries
 
 from .patterns import Pattern
 

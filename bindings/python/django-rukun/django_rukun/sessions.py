@@ -7,8 +7,9 @@ import time
 from typing import Any
 
 import rukun
-from rukun import _rukun, retries
-from rukun.backends.store import Store
+from rukun import _rukun
+from rukun._connection import retries
+from rukun.backends._shared.store import Store
 
 from .cache_options import setting
 

@@ -27,8 +27,8 @@ import rukun
 import rukun.aio
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
-from rukun import reserve
-from rukun.backends import settings
+from rukun._connection import reserve
+from rukun.backends._shared import settings
 
 from . import commits
 from .clients import shared_client

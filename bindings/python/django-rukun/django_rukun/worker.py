@@ -15,9 +15,9 @@ from typing import Any
 import rukun
 import rukun.aio
 from django.db import close_old_connections, reset_queries  # type: ignore[import]
-from rukun.aio.runner import Runner
-from rukun.handling.limits import Limits
-from rukun.handling.scheduler import Fetch
+from rukun.queues._running.limits import Limits
+from rukun.queues._running.runner_async import Runner
+from rukun.queues._running.scheduler import Fetch
 
 from . import stop_signals
 from .attempt import Attempt, Verdict

@@ -24,7 +24,7 @@ import rukun
 from celery import beat  # type: ignore[import]
 from celery.exceptions import ImproperlyConfigured  # type: ignore[import]
 from kombu.exceptions import OperationalError  # type: ignore[import]
-from rukun.urls import Location
+from rukun._base.urls import Location
 
 from . import sending, settings
 from .backend import connection_options

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 import rukun
-from rukun import reserve
+from rukun._connection import reserve
 
 from . import worker
 from .link import Link, if_permitted

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 import rukun
-from rukun import process
+from rukun._base import process
 
 from . import calls, worker
 from .link import CONNECTION_ERRORS, Link

@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import rukun
-from rukun import _rukun, values
+from rukun import _rukun
+from rukun._base import values
 
 #: Sends a request whose outcome arrives on the given completion queue. Returns its number.
 Request = Callable[[Any], int]

@@ -9,7 +9,7 @@ from typing import Any
 
 import rukun
 from kombu.utils.json import dumps, loads  # type: ignore[import]
-from rukun import reserve
+from rukun._connection import reserve
 
 from . import calls, worker
 from .link import Link

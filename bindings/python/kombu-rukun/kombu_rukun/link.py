@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 import rukun
-from rukun import notices
+from rukun._base import notices, values
 
 from . import calls
 
@@ -45,7 +45,7 @@ class Link:
     def __init__(self, options: dict[str, Any], prefix: str) -> None:
         self.client = rukun.Client(**options)
         self.prefix = prefix
-        self.deadline = rukun.values.seconds(options["deadline"], "deadline")
+        self.deadline = values.seconds(options["deadline"], "deadline")
         #: Whether the last request timed out or could not be sent.
         self.is_down = False
         #: Whether the last request was rejected because the cluster or a topic is full.

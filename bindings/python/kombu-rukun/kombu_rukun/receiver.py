@@ -22,7 +22,7 @@ from collections.abc import Callable
 from typing import Any
 
 import rukun
-from rukun.handling import crashes
+from rukun.queues._running import crashes
 
 from . import calls, isolation, worker
 from .link import CONNECTION_ERRORS, Link, log

@@ -4,7 +4,7 @@ import re
 
 import rukun
 
-_REQUIRED = (0, 8, 0)
+_REQUIRED = (0, 9, 0)
 
 if tuple(map(int, re.findall(r"\d+", rukun.__version__)[:3])) < _REQUIRED:
     raise ImportError(

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from rukun import notices, urls
-from rukun.backends.settings import ADDRESS, FAILOVER, NAMESPACE, REMOVE, TOKEN, report, warn
+from rukun._base import notices, urls
+from rukun.backends._shared.settings import (ADDRESS, FAILOVER, NAMESPACE, REMOVE, TOKEN, report,
+                                             warn)
 
 LOGGER = "kombu_rukun.settings"
 

@@ -14,8 +14,9 @@ from typing import Any, TypeVar
 from urllib.parse import quote
 
 import rukun
-from rukun import reserve, urls
-from rukun.backends import settings as checks
+from rukun._base import urls
+from rukun._connection import reserve
+from rukun.backends._shared import settings as checks
 
 from . import settings
 

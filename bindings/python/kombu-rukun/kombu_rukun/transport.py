@@ -8,8 +8,8 @@ from urllib.parse import parse_qsl, urlencode
 
 import rukun
 from kombu.transport import virtual  # type: ignore[import]
-from rukun import process, urls
-from rukun.backends import settings as checks
+from rukun._base import process, urls
+from rukun.backends._shared import settings as checks
 
 from . import settings, worker
 from .broker import Broker

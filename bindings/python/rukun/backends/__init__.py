@@ -1,3 +1,3 @@
-"""Backends for other libraries, and what they share with the Django and Celery adapters.
+"""Backends for other libraries.
 
 A module that is named after a library needs that library."""

@@ -12,10 +12,11 @@ from typing import Any
 from cachelib.base import BaseCache  # type: ignore[import]
 from cachelib.serializers import BaseSerializer  # type: ignore[import]
 
-from .. import entries, errors
-from ..cache_tags import OMITTED
-from .connection import failing_fast, open_cache
-from .store import Store
+from .. import errors
+from ..caches._requests import entries
+from ..caches._requests.cache_tags import OMITTED
+from ._shared.connection import failing_fast, open_cache
+from ._shared.store import Store
 
 
 class RukunCache(BaseCache):  # type: ignore[misc]

@@ -6,8 +6,9 @@ from typing import Any
 
 from flask_caching.backends.base import BaseCache  # type: ignore[import]
 
-from .. import urls
-from . import cachelib, settings
+from .._base import urls
+from . import cachelib
+from ._shared import settings
 
 
 class RukunCache(cachelib.RukunCache, BaseCache):  # type: ignore[misc]

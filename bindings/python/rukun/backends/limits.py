@@ -14,12 +14,13 @@ from typing import Any
 from limits.errors import ConfigurationError  # type: ignore[import]
 from limits.storage import Storage  # type: ignore[import]
 
-from .. import _rukun, entries, errors
-from ..cache import Cache
-from ..cache_tags import OMITTED
-from .connection import failing_fast, open_cache
-from .store import Store
-from .windows import MovingWindow, SlidingWindow
+from .. import _rukun, errors
+from ..caches._requests import entries
+from ..caches._requests.cache_tags import OMITTED
+from ..caches.cache import Cache
+from ._shared.connection import failing_fast, open_cache
+from ._shared.store import Store
+from ._shared.windows import MovingWindow, SlidingWindow
 
 
 def _base_class(name: str) -> Any:

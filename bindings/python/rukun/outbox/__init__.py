@@ -15,13 +15,14 @@ import os
 import threading
 from typing import Any
 
-from .. import messages, values
+from .._base import values
+from .._base.serializers import Codec, Serializer
+from .._base.values import Duration
 from ..client import Client
-from ..serializers import Codec, Serializer
-from ..values import Duration
-from . import checks, connectors, drivers
-from .relay import Relay
-from .table import Table
+from ..queues import messages
+from ._relaying import checks, connectors, drivers
+from ._relaying.relay import Relay
+from ._relaying.table import Table
 
 __all__ = ["Outbox"]
 

@@ -7,9 +7,10 @@ import logging
 import os
 import sys
 
-from .. import commands
+from .._base import commands
 from ..client import Client
-from . import Outbox, connectors
+from . import Outbox
+from ._relaying import connectors
 
 log = logging.getLogger("rukun")
 

@@ -7,12 +7,14 @@ import weakref
 from collections.abc import Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
-from .. import errors, notices, paging, values
+from .. import errors
+from .._base import notices, values
+from .._base.values import Duration
+from .._connection import paging
 from ..client import Client
-from ..handling.returned import CONTAINERS
-from ..messages import Message
-from ..values import Duration
-from .schema import Schema
+from ..queues._running.returned import CONTAINERS
+from ..queues.messages import Message
+from ._schema import Schema
 from .ticket import AsyncTicket, Ticket
 
 if TYPE_CHECKING:
@@ -121,6 +123,9 @@ class Task(Generic[P, R]):
             error.outcome = "not_done"  # of the publish
             raise
         self._declared[client] = client.connection.switches
+
+    def _decode(self, data: bytes, encoding: int) -> Any:
+        return self._payloads.decode(data, encoding)
 
     def _encode_result(self, result: Any) -> values.Json:
         return result if type(result) is values.Json else self._results.encode(result)

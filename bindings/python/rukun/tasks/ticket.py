@@ -6,12 +6,13 @@ import dataclasses
 from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from .. import errors, paging, values
-from ..handling import waits
+from .. import errors
+from .._base import values
+from .._base.values import Duration
+from .._connection import paging, waits
+from ..queues._requests.updates import Updates
 from ..records import JobStatus
-from ..updates import Updates
-from ..values import Duration
-from .schema import Schema
+from ._schema import Schema
 
 if TYPE_CHECKING:
     from .. import aio

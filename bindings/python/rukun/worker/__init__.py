@@ -11,6 +11,7 @@ Run it with `python -m rukun.worker MODULE:app`."""
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import datetime
 import functools
 import inspect
@@ -22,22 +23,24 @@ import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, TypeVar, Union, overload
 
-from .. import aio, errors, runner, schedule, termination, values
-from ..client import Client, deadline
-from ..handling.limits import Limits
-from ..job import Job
-from ..limiter import Limiter
-from ..queues import Order, checked_order
+from .. import aio
+from .._base import termination, values
+from .._base.values import Duration
+from ..client import Client
+from ..limiters.limiter import Limiter
+from ..queues import schedule
+from ..queues._running import runner
+from ..queues._running.limits import Limits
+from ..queues.queues import Order, checked_order
 from ..tasks import Task
-from ..values import Duration
-from . import lifespan as lifespans
-from . import middleware
-from .declarations import FATAL, Declaration, Declarations
-from .handlers import Dispatcher, Handler
-from .loop import Loop
+from ._serving import lifespan as lifespans, middleware
+from ._serving.declarations import FATAL, Declaration, Declarations
+from ._serving.handlers import Dispatcher, Handler
+from ._serving.loop import Loop
+from ._serving.runner import WorkerRunner
 
 if TYPE_CHECKING:
-    from .signatures import FollowUpDecorator, TaskDecorator
+    from ._serving.signatures import FollowUpDecorator, TaskDecorator
 
 __all__ = ["Worker"]
 
@@ -49,7 +52,6 @@ R = TypeVar("R")
 log = logging.getLogger("rukun")
 
 _BACKOFF_MAX_MS = 300_000
-_REQUEUE_SECONDS = 2.0
 
 
 class Worker:
@@ -65,7 +67,8 @@ class Worker:
     hung_handlers_max: `run` stops and raises HungHandlers when this many handlers are still running
         30 s after their timeout or the cancellation of their job. None: no limit.
     lifespan: a generator function, blocking or async, or one that returns a context manager. It
-        gets the worker, and surrounds each `run`. What it yields becomes `state`.
+        gets the worker, and surrounds each `run`. What it yields becomes `state`, and each job gets
+        a copy of its context variables. If it fails early, `run` requeues its jobs and raises.
 
     `client` and `aio` are the worker's blocking and asyncio clients, for use in handlers."""
 
@@ -100,7 +103,8 @@ class Worker:
 
         The handler's exception is raised at the `yield`, and still fails the attempt if it is
         caught. So does the middleware's own, or a return without a `yield`. To skip a job or to
-        handle an error, settle the job. An async generator needs async handlers."""
+        handle an error, settle the job. After a timeout, the `yield` raises JobTimeout. An async
+        generator needs async handlers."""
         middleware.check(function)
         self._middleware.append(function)
         return function
@@ -202,50 +206,41 @@ class Worker:
 
         topics: serves only these. Default: all that have a handler.
         retries, backoff: for the handlers that do not set their own."""
-        return self._run(runner.Runner, topics, _retry_settings(retries, backoff, None), stop)
+        return self._run(WorkerRunner, topics, _retry_settings(retries, backoff, None), stop)
 
-    def _run(self, new_runner: Callable[..., runner.Runner], topics: Iterable[str] | None,
+    def _run(self, new_runner: Callable[..., WorkerRunner], topics: Iterable[str] | None,
              defaults: dict[str, Any], stop: threading.Event | None) -> bool:
         values.event(stop, "stop")
         handlers = self._selected(topics)
         consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
         source = self.client.queues(*handlers, order=self.order, consumer=consumer)
-        grace = _grace(self.shutdown_timeout)
-
-        def handle(job: Job[Any]) -> Any:
-            try:
-                return dispatcher.handle(job)
-            except KeyboardInterrupt:
-                event.set()
-                raise
-
-        threads = new_runner(source, handle, self.concurrency,
-                             values.positive(self.visibility, "visibility") / 1000, event,
-                             {name: each.limits for name, each in handlers.items()}, grace=grace,
-                             fatal=FATAL, hung_handlers_max=self.hung_handlers_max)
         declarations = Declarations(self.client, {
             name: Declaration(defaults | each.settings, each.schedule)
             for name, each in handlers.items()})
         terminated: list[bool] = []
         self._has_unfinished_jobs = False
-        with contextlib.closing(Loop()) as loop, \
-                termination.on_sigterm(functools.partial(terminated.append, True)), \
-                declarations.maintained(lambda: event.is_set() or terminated) as is_ready:
-            dispatcher = Dispatcher(handlers, self._middleware, self.aio._calls, loop)
-            if not is_ready:
+        with contextlib.ExitStack() as stack:
+            loop = stack.enter_context(contextlib.closing(Loop()))
+            jobs = new_runner(
+                source, Dispatcher(handlers, self._middleware), loop, self.aio._calls,
+                self.concurrency, values.positive(self.visibility, "visibility") / 1000, event,
+                {name: each.limits for name, each in handlers.items()}, fatal=FATAL,
+                grace=_grace(self.shutdown_timeout), hung_handlers_max=self.hung_handlers_max)
+            stack.enter_context(termination.on_sigterm(functools.partial(terminated.append, True)))
+            if not stack.enter_context(
+                    declarations.maintained(lambda: event.is_set() or terminated)):
                 return True
-            with self._living(loop):
-                log.info("rukun: worker %s serves %s with concurrency %d", consumer,
-                         ", ".join(handlers), self.concurrency)
-                try:
-                    if not terminated:
-                        threads.run()
-                finally:
-                    unfinished = [job for job in threads.unfinished() if not job.is_settled]
-                    self._has_unfinished_jobs = bool(unfinished)
-                    _requeue(unfinished)
-                    if unfinished:
-                        dispatcher.give_up()
+            context = contextvars.copy_context()
+            if self._lifespan is not None:
+                self.state, context = stack.enter_context(lifespans.entered(
+                    lifespans.manager_of(self._lifespan, self), loop, jobs.abort))
+            log.info("rukun: worker %s serves %s with concurrency %d", consumer,
+                     ", ".join(handlers), self.concurrency)
+            try:
+                if not terminated:
+                    context.run(jobs.run)
+            finally:
+                self._has_unfinished_jobs = jobs.requeue_unfinished()
         return not self._has_unfinished_jobs
 
     def _selected(self, topics: Iterable[str] | None) -> dict[str, Handler]:
@@ -262,14 +257,6 @@ class Worker:
                                      f"the handler of {name!r} is not; a plain generator works "
                                      "with both")
         return {name: self._handlers[name] for name in names}
-
-    @contextlib.contextmanager
-    def _living(self, loop: Loop) -> Iterator[None]:
-        if self._lifespan is None:
-            yield
-            return
-        with lifespans.entered(lifespans.manager_of(self._lifespan, self), loop) as self.state:
-            yield
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"
@@ -290,18 +277,3 @@ def _retry_settings(retries: int | None, backoff: Duration | None,
     if backoff_max is not None:
         settings["retry_max_ms"] = values.milliseconds(backoff_max, "backoff_max")
     return settings
-
-
-def _requeue(jobs: list[Job[Any]]) -> None:
-    """During an outage, the jobs are redelivered after their visibility timeout instead."""
-    is_reachable = True
-    for job in jobs:
-        log.warning("rukun: %s: %r did not finish before the shutdown", job.topic, job)
-        job.is_settled = True  # a handler that ends later must not ack or nack
-        job.stop_keepalive()
-        try:
-            if is_reachable:
-                with deadline(_REQUEUE_SECONDS):
-                    job.release()
-        except errors.Error as error:
-            is_reachable = isinstance(error, (errors.StaleDelivery, errors.Gone))

@@ -8,7 +8,8 @@ import logging
 import os
 import sys
 
-from .. import commands, errors
+from .. import errors
+from .._base import commands
 from . import Worker
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import rukun
 from django.core.management.base import BaseCommand, CommandError  # type: ignore[import]
 from django.db import Error, connections  # type: ignore[import]
-from rukun import commands
+from rukun._base import commands
 
 from ... import _client_options, _default_database, _outbox
 

@@ -1,0 +1,1 @@
+"""Values and their conversions, and helpers that need no connection."""

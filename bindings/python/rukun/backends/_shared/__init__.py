@@ -1,0 +1,1 @@
+"""What the backends share with the Django and Celery adapters."""

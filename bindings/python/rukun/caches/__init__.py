@@ -1,0 +1,1 @@
+"""Caches and near caches. Import their classes from `rukun` or `rukun.aio`."""

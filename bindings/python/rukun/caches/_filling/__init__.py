@@ -1,0 +1,1 @@
+"""The keys and the steps of `fill` and `memoize`."""

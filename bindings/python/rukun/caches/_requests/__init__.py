@@ -1,0 +1,1 @@
+"""Fits tags, keys and batches into the requests of a cache."""

@@ -1,1 +1,0 @@
-"""The decisions of a worker, which the blocking and the asyncio runner share."""

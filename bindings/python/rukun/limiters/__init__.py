@@ -1,0 +1,1 @@
+"""Rate limiters. Import their classes from `rukun` or `rukun.aio`."""

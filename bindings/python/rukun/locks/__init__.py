@@ -1,0 +1,1 @@
+"""Locks, semaphores and elections. Import their classes from `rukun` or `rukun.aio`."""

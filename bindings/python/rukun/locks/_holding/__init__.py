@@ -1,0 +1,1 @@
+"""Tracks which caller holds which grant, and what becomes of it."""

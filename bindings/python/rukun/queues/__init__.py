@@ -1,0 +1,1 @@
+"""Queues, jobs, job sets and schedules. Import their classes from `rukun` or `rukun.aio`."""

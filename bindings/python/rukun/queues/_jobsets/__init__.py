@@ -1,0 +1,1 @@
+"""The steps of a job set's methods, for both clients."""

@@ -1,0 +1,1 @@
+"""Builds the requests of a queue, for both clients."""

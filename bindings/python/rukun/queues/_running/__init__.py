@@ -1,0 +1,1 @@
+"""Runs handlers. A scheduler decides, and a runner carries its steps out."""
