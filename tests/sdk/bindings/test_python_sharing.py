@@ -431,3 +431,43 @@ def test_a_decorated_function_can_enter_its_shared_lock_again(client, name, is_s
 
     read()
     assert client.call("lock.info", resource=name)["holders"] == []
+
+
+@pytest.mark.parametrize("place", ["thread", "task", "pool job"])
+def test_a_thread_that_inherits_a_context_does_not_acquire_for_its_starter(client, name, place):
+    """Free-threaded Python runs each new thread in a copy of its starter's context."""
+    lock = client.lock(name, wait=0)
+    lock.acquire().release()
+
+    async def acquire():
+        lock.acquire()
+
+    with ThreadPoolExecutor(1) as pool:
+        run = contextvars.copy_context().run
+        if place == "pool job":
+            pool.submit(run, lock.acquire).result()
+        else:
+            thread = threading.Thread(target=run, args=[
+                lock.acquire if place == "thread" else lambda: asyncio.run(acquire())])
+            thread.start()
+            thread.join()
+        with contextlib.suppress(rukun.Error):
+            lock.release()
+    assert len(client.holders(name)) == 1
+
+
+@pytest.mark.parametrize("delegate", [lambda call: asyncio.to_thread(call),
+                                      lambda call: asyncio.ensure_future(as_task(call))])
+def test_a_task_releases_what_it_has_had_acquired(client, name, delegate):
+    async def main():
+        lock = client.lock(name, wait=0)
+        lock.acquire().release()
+        await delegate(lock.acquire)
+        lock.release()
+
+    asyncio.run(main())
+    assert client.holders(name) == []
+
+
+async def as_task(call):
+    call()

@@ -57,6 +57,12 @@ class Caller:
             return True
         return bool(runner.done() if hasattr(runner, "done") else getattr(runner, "dead", False))
 
+    def acts_for(self, other: Caller) -> bool:
+        """Whether the other has delegated a call to it, as `asyncio.wait_for` and `to_thread` do.
+        In free-threaded Python, any new thread also inherits the context of its starter."""
+        return self.parent == other.number and self.thread() is not None and (
+            self.is_task or (self.job is not None and other.is_task))
+
     def _continues_in(self, unit: Any, job: Any) -> bool:
         if self.unit() is not unit:
             return False

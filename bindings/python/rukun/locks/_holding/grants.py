@@ -214,7 +214,7 @@ class Grants:
             others = [grant for grant in self.all() if not grant.is_ended]
             # A task such as wait_for() may have acquired the lock on the caller's behalf.
             own = [] if is_exit else [grant for grant in others if _is_abandoned(grant)
-                                      and grant.caller.parent == caller.number]
+                                      and grant.caller.acts_for(caller)]
             if own:
                 return own
             if (entry := self._recall(caller)) is not None:
