@@ -214,6 +214,19 @@ def in_a_test_case() -> None:
     assert notes == ["in a test"]
 
 
+def without_autocommit() -> None:
+    transaction.set_autocommit(False)
+    for each in note, note.using(backend="documented"):
+        with unittest.TestCase().assertRaisesRegex(transaction.TransactionManagementError,
+                                                   "autocommit is off"), transaction.atomic():
+            each.enqueue("inside")
+    transaction.commit()
+    note.enqueue("after the commit")
+    transaction.set_autocommit(True)
+    burst()
+    assert notes == ["after the commit"]
+
+
 def shutdown() -> None:
     stop_the_worker.enqueue()
     call_command("rukun_worker")

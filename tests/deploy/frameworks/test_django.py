@@ -55,7 +55,8 @@ def test_tasks_with_django_6(django_6, environment, scenario):
 
 @pytest.mark.parametrize("scenario", ["on_commit", "redrive", "default_failures", "rollbacks",
                                       "waits_for_the_commit", "late_commit", "crashed_producer",
-                                      "outage_at_the_commit", "in_a_test_case", "shutdown"])
+                                      "outage_at_the_commit", "in_a_test_case", "shutdown",
+                                      "without_autocommit"])
 def test_the_life_of_a_task(folder, environment, scenario):
     run(folder / "environment/bin/python", environment, HERE / "django_transactions.py", scenario)
 

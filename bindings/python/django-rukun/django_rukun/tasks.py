@@ -26,7 +26,7 @@ from typing import Any
 import rukun
 import rukun.aio
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
-from django.db import connections  # type: ignore[import]
+from django.db import connections, transaction  # type: ignore[import]
 from rukun._connection import reserve
 from rukun.backends._shared import settings
 
@@ -122,6 +122,11 @@ class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
         result = record.to_result(task)
         uncommitted = {connection.alias for connection in connections.all(initialized_only=True)
                        if connection.in_atomic_block}
+        for alias in commits.real_transactions(uncommitted):
+            if not connections[alias].commit_on_exit:  # Django then reports no commit
+                raise transaction.TransactionManagementError(
+                    f"cannot enqueue {record.task} inside atomic() while autocommit is off on the "
+                    f"database {alias!r}; enqueue it after commit(), or turn autocommit on")
         if not (uncommitted and self.enqueue_on_commit):
             self._publish(record, result, commits.real_transactions(uncommitted))
             return result
