@@ -99,3 +99,12 @@ def test_the_guides_limit_the_page_cache(url: str, guide: str, name: str) -> Non
     cache = django_rukun.RukunCache(address, {})
     exec(example.replace("10.0.0.1:7500", address), {"cache": cache, "rukun": rukun})
     assert cache.client.cache(name).stats()["bytes_max"] == pytest.approx(128 << 20, abs=100)
+
+
+def test_a_cache_name_separates_applications_as_a_namespace_does(url: str) -> None:
+    django = ADAPTERS["django"]
+    shared, name = url.rpartition("/")[0], url.rpartition("/")[2]
+    for query, options in ("?db=1", {}), ("", {"db": 1}):
+        assert django(shared + query, options | {"cache": name})._cache.name == name
+        with pytest.raises(Exception, match="'db'.* delete the setting"):
+            django(shared + query, options | {"cache": "django"})

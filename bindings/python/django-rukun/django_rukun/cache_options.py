@@ -15,6 +15,7 @@ _UNNEEDED = ("MAX_ENTRIES", "CULL_FREQUENCY", "CLIENT_CLASS", "CLOSE_CONNECTION"
              "REDIS_CLIENT_CLASS", "REDIS_CLIENT_KWARGS", "REPLICA_READ_ONLY", "parser_class",
              "pool_class")
 _LOGGER = "django_rukun"
+_NAME = "django"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,13 +40,14 @@ def _uses_django_redis() -> bool:
 
 
 def parse(location: str | Iterable[str], given: Mapping[str, Any]) -> CacheOptions:
-    place = checks.locate_endpoints(location or "", _LOGGER)
+    own_prefix = "" if given.get("cache", _NAME) == _NAME else f"cache {given['cache']}"
+    place = checks.locate_endpoints(location or "", _LOGGER, own_prefix)
     options = {name: value for name, value in given.items() if name not in _UNNEEDED}
     is_shared = "IGNORE_EXCEPTIONS" not in options and _uses_django_redis()
     ignores = options.pop("IGNORE_EXCEPTIONS", setting("DJANGO_REDIS_IGNORE_EXCEPTIONS", False))
-    name = options.pop("cache", "django")
+    name = options.pop("cache", _NAME)
     limit = store.check_limit(options.pop("max_value_bytes", None))
-    client = {**place.options, **checks.client_options(options, place.prefix, _LOGGER)}
+    client = place.options | checks.client_options(options, own_prefix or place.prefix, _LOGGER)
     return CacheOptions(client.pop("endpoints", None), client,
                         place.prefix + name if place.prefix else name, limit, bool(ignores),
                         is_shared)

@@ -72,22 +72,26 @@ def split(location: str | Iterable[str], separators: str = ";") -> list[str]:
     return [part.strip() for part in re.split(f"[{separators}]", text)]
 
 
-def locate(location: str | Iterable[str], ssl: object = None,
-           logger: str = "rukun") -> urls.Location:
-    """Like `urls.parse`, which ignores the query of a URL."""
+def locate(location: str | Iterable[str], ssl: object = None, logger: str = "rukun",
+           own_prefix: str = "") -> urls.Location:
+    """Like `urls.parse`, which ignores the query of a URL.
+
+    own_prefix: a name that keeps the application apart, as a namespace would."""
     parts = split(location)
     place = urls.parse(parts, ssl)
     for part in parts:
         for name, value in parse_qsl(part.partition("?")[2], keep_blank_values=True):
-            report(f"{name!r} in the URL", advice_for(name), value, place.prefix, logger)
+            report(f"{name!r} in the URL", advice_for(name), value, own_prefix or place.prefix,
+                   logger)
     return place
 
 
-def locate_endpoints(location: str | Iterable[str], logger: str) -> urls.Location:
+def locate_endpoints(location: str | Iterable[str], logger: str,
+                     own_prefix: str = "") -> urls.Location:
     """Also accepts a list of endpoints, and commas between the parts, as Django does."""
     parts = split(location, ",;")
     if parts[0].startswith(urls.SCHEMES):
-        return locate(parts, logger=logger)
+        return locate(parts, logger=logger, own_prefix=own_prefix)
     if scheme := _REDIS_SCHEME.match(parts[0]):
         raise ValueError(f"the location starts with {scheme[0]}; use a rukun:// URL")
     return urls.Location({"endpoints": ",".join(parts) or None}, "")
