@@ -24,8 +24,8 @@ def cache(endpoint):
 
 
 @pytest.mark.parametrize("selector", [
-    {"prefix": None}, {"prefix": ""}, {"tags": None}, {"tags": ()}, {"tags": "t"}, {"tags": [None]},
-    {"prefix": "k", "tags": ["t"]}], ids=str)
+    {"prefix": None}, {"prefix": ""}, {"tags": None}, {"tags": "t"}, {"tags": [None]},
+    {"prefix": "k", "tags": ["t"]}, {"prefix": "k", "tags": []}], ids=str)
 def test_a_missing_selector_deletes_nothing(endpoint, cache, selector):
     async def invalidate():
         async with await rukun.aio.connect(endpoint) as client:
@@ -36,6 +36,42 @@ def test_a_missing_selector_deletes_nothing(endpoint, cache, selector):
         with pytest.raises((TypeError, ValueError, rukun.Error)):
             attempt()
     assert cache.invalidate() == 1
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("count, requests", [(0, 0), (16, 1), (17, 2), (40, 3)])
+def test_any_number_of_tags_is_invalidated(endpoint, is_async, count, requests):
+    calls, tags = [], (f"t{number // 2}" for number in range(2 * count))
+    with rukun.Client(endpoint, on_call=calls.append) as client:
+        cache = client.cache(uuid.uuid4().hex)
+        for number in range(count + 1):
+            cache.put(f"k{number}", 1, ttl=600, tags=[f"t{number}"])
+        if is_async:
+            asyncio.run(rukun.aio.Client(client).cache(cache.name).invalidate(tags=tags))
+        else:
+            cache.invalidate(tags=tags)
+        assert list(cache.get_many(f"k{number}" for number in range(count + 1))) == [f"k{count}"]
+    assert sum(call.operation == "cache.invalidate" for call in calls) == requests
+
+
+@pytest.mark.parametrize("wrong", ["", "x" * 513])
+def test_a_wrong_tag_in_a_later_request_deletes_nothing(cache, wrong):
+    cache.put("k", 1, ttl=600, tags=["0"])
+    with pytest.raises(rukun.OutOfBounds, match=r"tags\[16\]"):
+        cache.invalidate(tags=[*map(str, range(16)), wrong])
+    assert cache.get("k") == 1
+
+
+@pytest.mark.parametrize("call, remedy", [
+    (lambda cache, ttl: cache.put("k", 1, ttl=ttl), "None if it has no tags"),
+    (lambda cache, ttl: cache.put_many({"k": 1}, ttl=ttl), "None if it has no tags"),
+    (lambda cache, ttl: cache.add("k", ttl=ttl), "pass None"),
+    (lambda cache, ttl: cache.touch("k", ttl), "put it again without a ttl"),
+    (lambda cache, ttl: cache.fill("k", int, ttl), "pass a long ttl")])
+def test_the_error_for_a_ttl_of_zero_names_a_remedy_that_works(cache, call, remedy):
+    with pytest.raises(ValueError, match=f"ttl: must be greater than 0, got 0; .*{remedy}"):
+        call(cache, 0)
+    call(cache, None if "None" in remedy else 10**7)
 
 
 def test_memoize_takes_its_tags_from_the_arguments(cache):

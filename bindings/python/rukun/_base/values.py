@@ -23,12 +23,15 @@ to_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",",
 
 
 class Json:
-    """A value that is already encoded, so that no serializer applies to it."""
+    """A value that is already encoded, so that no serializer applies to it.
 
-    __slots__ = ("data",)
+    source: the object that a `Task` has encoded."""
 
-    def __init__(self, data: bytes):
+    __slots__ = ("data", "source")
+
+    def __init__(self, data: bytes, source: Any = None):
         self.data = data
+        self.source = source
 
     def __repr__(self) -> str:
         return f"<rukun JSON {self.data[:200].decode(errors='replace')}>"
@@ -81,16 +84,17 @@ def milliseconds(duration: Duration, name: str) -> int:
     return math.ceil(min(seconds(duration, name), _SECONDS_MAX) * 1000 - 1e-6)
 
 
-def positive(duration: Duration, name: str) -> int:
+def positive(duration: Duration, name: str, remedy: str = "") -> int:
     """Milliseconds of a TTL or a time limit. librukun would take 0 for no limit."""
     if (span := milliseconds(duration, name)) == 0:
-        raise ValueError(f"{name}: must be greater than 0, got {duration}")
+        raise ValueError(f"{name}: must be greater than 0, got {duration}"
+                         + (remedy and f"; {remedy}"))
     return span
 
 
-def optional(duration: Duration | None, name: str) -> int | None:
+def optional(duration: Duration | None, name: str, remedy: str = "") -> int | None:
     """Like `positive`, for an option that None leaves unset."""
-    return None if duration is None else positive(duration, name)
+    return None if duration is None else positive(duration, name, remedy)
 
 
 def optional_seconds(duration: Duration | None, name: str) -> float | None:

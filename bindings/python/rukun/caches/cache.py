@@ -13,6 +13,7 @@ from .. import _rukun
 from .._base import values
 from .._base.compat import ParamSpec
 from .._base.values import Duration
+from .._connection import paging
 from .._connection.base_client import BaseClient
 from ._filling import memoize, memoize_keys
 from ._requests import batches, cache_tags
@@ -23,6 +24,12 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+#: What to do instead of ttl=0, which means "never expires" in some libraries and "now" in others.
+COUNTER_REMEDY = "pass None for the cache's TTL, which by default is unlimited"
+TTL_REMEDY = ("call delete to expire the entry now; to keep it, pass a long ttl, or None if it "
+              "has no tags")
+TOUCH_REMEDY = "call delete to expire the entry now, or put it again without a ttl to keep it"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -119,7 +126,8 @@ class Cache:
                      fence: int | None = None,
                      fence_name: str | None = None) -> dict[str, Any]:
         return values.options(
-            ttl_ms=values.optional(ttl, "ttl"), soft_ttl_ms=values.optional(soft_ttl, "soft_ttl"),
+            ttl_ms=values.optional(ttl, "ttl", TTL_REMEDY),
+            soft_ttl_ms=values.optional(soft_ttl, "soft_ttl"),
             if_version=values.number(if_version, "if_version", 0), if_absent=if_absent or None,
             fence=values.number(fence, "fence"), fence_name=fence_name,
             tags=cache_tags.checked(tags))
@@ -143,18 +151,20 @@ class Cache:
         """Adds to a counter, which begins at `initial`; returns what it is now. `ttl` counts
         where the counter is created."""
         return _rukun.cache_add(self._client._handle(), self._name, key, delta, initial,
-                                values.optional(ttl, "ttl") or 0)
+                                values.optional(ttl, "ttl", COUNTER_REMEDY) or 0)
 
     def touch(self, key: str, ttl: Duration) -> bool:
         """From now on the key lives for `ttl` seconds; whether it is there."""
-        return self._call("cache.touch", key=key, ttl_ms=values.positive(ttl, "ttl"))["touched"]
+        ttl_ms = values.positive(ttl, "ttl", TOUCH_REMEDY)
+        return self._call("cache.touch", key=key, ttl_ms=ttl_ms)["touched"]
 
     def invalidate(self, prefix: str = OMITTED, *, tags: Iterable[str] = OMITTED) -> int:
         """Deletes the entries whose keys begin with `prefix`, or those with any of `tags`.
-        Without arguments, it deletes all entries. None and empty arguments are errors.
+        Without arguments, it deletes all entries. None and an empty prefix are errors. It sends
+        one request per 16 tags, and none for an empty list.
 
         Returns the number of entries. For `tags` it is 0, because they are not counted."""
-        return self._call("cache.invalidate", **cache_tags.selection(prefix, tags)).get("count", 0)
+        return paging.run(cache_tags.invalidate(prefix, tags), self._call)
 
     def stats(self) -> dict[str, Any]:
         """Counters of the cache."""

@@ -11,6 +11,7 @@ from .. import _rukun
 from .._base import values
 from .._base.compat import ParamSpec
 from .._base.values import Duration
+from .._connection import paging
 from .._connection.calls import Calls
 from . import cache as _cache, near as _near
 from ._filling import memoize_keys
@@ -92,16 +93,15 @@ class Cache:
                   ttl: Duration | None = None) -> int:
         value: int = await self._calls.run(
             _rukun.cache_add_start, await self._handle(), self.name, key, delta, initial,
-            values.optional(ttl, "ttl") or 0)
+            values.optional(ttl, "ttl", _cache.COUNTER_REMEDY) or 0)
         return value
 
     async def touch(self, key: str, ttl: Duration) -> bool:
-        ttl_ms = values.positive(ttl, "ttl")
+        ttl_ms = values.positive(ttl, "ttl", _cache.TOUCH_REMEDY)
         return bool((await self._call("cache.touch", key=key, ttl_ms=ttl_ms))["touched"])
 
     async def invalidate(self, prefix: str = OMITTED, *, tags: Iterable[str] = OMITTED) -> int:
-        fields = cache_tags.selection(prefix, tags)
-        return int((await self._call("cache.invalidate", **fields)).get("count", 0))
+        return await paging.run_async(cache_tags.invalidate(prefix, tags), self._call)
 
     async def stats(self) -> dict[str, Any]:
         return await self._call("cache.stats")

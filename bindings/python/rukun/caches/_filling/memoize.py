@@ -48,7 +48,9 @@ class Settings:
 
     def __init__(self, cache: Cache, ttl: Duration, stale: Duration, wait: Duration | None,
                  stale_if_error: Duration = 0, timeout: Duration | None = None):
-        ttl_ms, stale_ms = values.positive(ttl, "ttl"), values.milliseconds(stale, "stale")
+        ttl_ms = values.positive(ttl, "ttl", "pass a long ttl to keep results, or call the "
+                                             "function directly to cache none")
+        stale_ms = values.milliseconds(stale, "stale")
         self.timeout_ms = values.optional(timeout, "timeout")
         wait_ms = _WAIT_MS_MAX if wait is None else values.milliseconds(wait, "wait")
         self._cache = cache

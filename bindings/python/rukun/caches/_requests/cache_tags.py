@@ -6,14 +6,16 @@ import itertools
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ... import _rukun
+from ... import _rukun, errors
 from ..._base import values
+from ..._connection import paging
 
 Tags = Optional[Iterable[str]]
 #: Also a function that gets the arguments of a call.
 CallTags = Union[Tags, Callable[..., Iterable[str]]]
 
 _TAGS_MAX = 16
+_TAG_BYTES_MAX = 512
 
 
 class _Omitted:
@@ -25,13 +27,17 @@ class _Omitted:
 OMITTED: Any = _Omitted()
 
 
+def _distinct(tags: Iterable[str]) -> list[str]:
+    if not isinstance(tags, Iterable):
+        raise TypeError(f"tags: expected a list of str, got {type(tags).__name__}")
+    return list(dict.fromkeys(values.texts(tags, "tags")))
+
+
 def checked(tags: Tags) -> list[str] | None:
     """The field `tags` of a put, or None for an entry without tags."""
     if tags is None:
         return None
-    if not isinstance(tags, Iterable):
-        raise TypeError(f"tags: expected a list of str, got {type(tags).__name__}")
-    found = list(dict.fromkeys(values.texts(tags, "tags")))
+    found = _distinct(tags)
     if len(found) > _TAGS_MAX:
         raise ValueError(f"tags: the limit is {_TAGS_MAX}, got {len(found)}")
     return found or None
@@ -61,15 +67,26 @@ def of_value(value: Any) -> tuple[str, ...]:
     return tuple(itertools.takewhile(bool, tags))
 
 
-def selection(prefix: str, tags: Iterable[str]) -> dict[str, Any]:
-    """The fields of `cache.invalidate`."""
+def invalidate(prefix: str, tags: Iterable[str]) -> paging.Steps[int]:
+    """Takes any number of tags. An empty list selects nothing, so it sends no request."""
     fields: dict[str, Any] = {}
     if prefix is not OMITTED:
         if prefix is None:
             raise TypeError("prefix: expected str, got None; omit it to delete all entries")
         fields["prefix"] = prefix
-    if tags is not OMITTED:
-        fields["tags"] = checked(_required(tags))
-        if fields["tags"] is None:
-            raise ValueError("tags: expected at least one tag")
-    return fields
+    if tags is OMITTED:
+        return int((yield "cache.invalidate", fields).get("count", 0))
+    if fields:
+        raise errors.Invalid("invalidate: pass either prefix or tags, not both")
+    names = _distinct(_required(tags))
+    for index, name in enumerate(names):  # a later request must not fail for this
+        if not 1 <= len(name.encode()) <= _TAG_BYTES_MAX:
+            raise errors.OutOfBounds(f"tags[{index}]: expected 1 to {_TAG_BYTES_MAX} bytes")
+    for first in range(0, len(names), _TAGS_MAX):
+        try:
+            yield "cache.invalidate", {"tags": names[first:first + _TAGS_MAX]}
+        except errors.Error as error:
+            if first > 0:
+                error.outcome = "unknown"
+            raise
+    return 0
