@@ -81,6 +81,11 @@ class Client(BaseClient):
     def _near(self) -> dict[str, NearCache]:
         return {}
 
+    def _reset(self) -> None:
+        for near in self._near.values():
+            near._reset()
+        super()._reset()
+
     def close(self) -> None:
         """Ends the session: its locks are free at once. Calls that wait end with Closed. In
         the child of a fork it leaves the parent's session alone."""

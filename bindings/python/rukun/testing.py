@@ -30,6 +30,7 @@ from typing import Any
 
 from . import errors
 from ._base import clock, notices, values
+from ._connection import base_client
 from .client import Client
 from .queues._attempts.attempt import Outcome
 from .worker import Worker
@@ -107,6 +108,7 @@ class Node:
             try:
                 with self.client(deadline=0.5) as client:
                     client.call("lock.info", resource="-")
+                    self._cluster = client.connection.cluster
                 return True
             except errors.Error:
                 time.sleep(0.005)
@@ -121,7 +123,10 @@ class Node:
         return Client(f"tcp://{self.rpc}", **options)
 
     def clean(self) -> None:
-        """Restarts the node without data, at the same addresses. Open clients reconnect."""
+        """Restarts the node without data, at the same addresses. This process's clients of the
+        node start again, without their sessions and the copies in their near caches."""
+        for client in base_client.clients_of(self._cluster):
+            client._reset()
         self._end()
         shutil.rmtree(f"{self._folder}/data", ignore_errors=True)
         if not self._start():

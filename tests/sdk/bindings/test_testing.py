@@ -116,3 +116,19 @@ def test_a_node_needs_no_pytest_and_outlives_the_thread_that_started_it():
     """
     subprocess.run([sys.executable, "-B", "-S", "-c", script], check=True, timeout=60,
                    env={"PYTHONPATH": str(BUILD / "bindings/python")})
+
+
+def test_clean_resets_the_clients_of_its_node_and_no_others():
+    with Node() as node, Node() as other, node.client() as eager, other.client() as stranger, \
+            rukun.Client(node.rpc, connect=False) as lazy:
+        held = stranger.lock("kept").acquire()
+        for switches in range(3):
+            for name, client in ("eager", eager), ("lazy", lazy):
+                client.lock(name, wait=0).acquire().release()
+                near = client.cache(name, near=True)
+                assert (near.get("key"), client.connection.switches) == (None, switches)
+                near.put("key", 1)
+                assert near.get("key") == near.get("key") == 1
+            node.clean()
+        held.release()
+        assert stranger.connection.switches == 0

@@ -28,6 +28,11 @@ def _close_all() -> None:
         client.close()
 
 
+def clients_of(cluster: str) -> list[BaseClient]:
+    return [client for client in list(_open)
+            if not client._is_closed and client.connection.cluster == cluster]
+
+
 @contextlib.contextmanager
 def deadline(seconds: Duration) -> Generator[None, None, None]:
     """A deadline for the calls that this thread makes within, in place of their client's:
@@ -84,6 +89,7 @@ class BaseClient:
         self._pointer = self._hooks.open(self._options) if connect else None
         self._is_closed = False
         self._interrupts = 0
+        self._earlier_switches = 0  # up to the last `_reset`
         _open.add(self)
 
     @property
@@ -118,8 +124,17 @@ class BaseClient:
     def connection(self) -> Connection:
         """The state of the connection. No I/O."""
         if self._is_connected:
-            return Connection(*_rukun.client_connection(self._pointer))
-        return Connection("closed" if self._is_closed else "connecting")
+            state, cluster, reason, switches = _rukun.client_connection(self._pointer)
+            return Connection(state, cluster, reason, self._earlier_switches + switches)
+        return Connection("closed" if self._is_closed else "connecting",
+                          switches=self._earlier_switches)
+
+    def _reset(self) -> None:
+        """The next call connects again, as a new client would. Calls in flight and held locks keep
+        the old connection, which follows a new cluster by itself but takes seconds for that."""
+        self._earlier_switches = self.connection.switches + 1
+        self._is_lazy, self._pointer = True, None
+        self._hooks.forget()
 
     def close(self) -> None:
         if self._is_connected and not self._is_closed:

@@ -51,6 +51,10 @@ class Hooks:
         _rukun.losses_wake()
         return handle
 
+    def forget(self) -> None:
+        """Undoes `open`."""
+        self._handle = None
+
     def _new_token(self) -> str:
         assert self._token is not None
         token = self._token()
@@ -78,7 +82,9 @@ class Hooks:
 
     def run(self, action: Callable[[Hooks, Connection], None]) -> bool:
         """Returns False once the client is closed."""
-        connection = Connection(*_rukun.client_connection(self._handle))
+        if (handle := self._handle) is None:
+            return True
+        connection = Connection(*_rukun.client_connection(handle))
         action(self, connection)
         return connection.state != "closed"
 

@@ -69,6 +69,12 @@ class NearCache(Cache):
                     self._process = process.current()
         return self._near
 
+    def _reset(self) -> None:
+        """The next read opens it again. Another thread may still be reading the old board, which
+        lives in librukun's near cache."""
+        self._retired, self._process = self._near, 0
+        self._kept, self._bytes = {}, 0
+
     def get(self, key: str, default: Any = None, *, _clock: Any = time.clock_gettime,
             _boot: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC),
             _unknown: Any = None) -> Any:
