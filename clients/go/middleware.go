@@ -8,7 +8,7 @@ import (
 
 // Middleware runs around a worker's handlers, in their goroutine and within their timeout. next
 // runs the inner middleware and the handler with a context that is derived from ctx. It returns
-// their error, which can be a Snooze or describe a panic.
+// their error, which can be a Snooze or describe a panic, or ErrHandlerTimeout if they return late.
 //
 // The job is acked only if the handler has succeeded. So the attempt fails if the middleware
 // returns an error, drops that of next, or does not call next. To skip a job or to handle an error,
@@ -37,7 +37,10 @@ func withMiddleware(handler Handler, middleware []Middleware) Handler {
 				outcome.Store(&err)
 			}()
 			err = errHandlerExited
-			return inner(ctx, job)
+			if err = inner(ctx, job); err == nil && errors.Is(job.Err(), ErrHandlerTimeout) {
+				return job.Err()
+			}
+			return err
 		})
 		if err != nil || job.settled.Load() {
 			return err

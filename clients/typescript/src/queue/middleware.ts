@@ -6,7 +6,8 @@ import { finish, mayBeUnfinished } from "./returned-work";
 
 /**
  * Runs around a worker's handlers, in their async context and within their timeout. `next` runs the
- * inner middleware and the handler, and rejects with their error. A snooze is no error.
+ * inner middleware and the handler, and rejects with their error, or with that of the timeout if
+ * they end late. A snooze is no error.
  *
  * The job is acked only if the handler has succeeded. So the attempt fails if the middleware
  * throws, catches the error of `next`, or does not call `next`. To skip a job or to handle an error,
@@ -23,6 +24,7 @@ async function runInside(handler: Handler, job: Job): Promise<void> {
   } catch (error) {
     if (!job.isWaitError(error)) throw error;
   }
+  if (job.isLost && (job.signal.reason as Error).name === "TimeoutError") job.check();
 }
 
 /** @internal The first middleware is outermost. */

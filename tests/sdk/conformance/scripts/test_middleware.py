@@ -135,3 +135,14 @@ def test_the_timeout_covers_the_middleware(sdk):
     script = delivered(sdk, "hang", timeout_ms=50)
     entered(script, 0)
     nacks(script, "timeout")
+
+
+@needs("handler_timeout")
+def test_a_handler_that_returns_after_its_timeout_has_failed_for_the_middleware(sdk):
+    script = delivered(sdk, "pass", "pass", timeout_ms=50)
+    entered(script, 0, 1)
+    script.starts("a")
+    script.expect("queue.nack", jobs=["a"]).forward()
+    script.handler_ends("a")
+    left(script, 1, 0, failed=True)
+    script.stops()
