@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextvars
 import importlib
 import time
+from collections.abc import Mapping
 from typing import Any
 
 from . import __version__, errors
@@ -24,6 +25,12 @@ try:
 except ModuleNotFoundError as missing:
     raise ModuleNotFoundError("rukun.otel needs opentelemetry-api; install rukun[otel]",
                               name=missing.name) from missing
+
+#: These say that a condition of the request did not hold, or that the caller withdrew it.
+_NORMAL_CODES = frozenset(("cancelled", "exists", "held", "version_mismatch", "void_token"))
+#: For these requests, a missing subject is an ordinary result.
+_MAY_MISS = frozenset((("jobset.retain", "not_found"), ("queue.delete", "gone"),
+                       ("queue.peek", "gone")))
 
 #: The requests of a publish or a submit need no spans of their own.
 _is_sending = contextvars.ContextVar("rukun.otel.is_sending", default=False)
@@ -58,6 +65,12 @@ def _is_traced() -> bool:
     return bool(trace.get_current_span().get_span_context().is_valid)
 
 
+def _is_failure(call: CallInfo) -> bool:
+    if call.code is None or call.code in _NORMAL_CODES or call.code == tracing.expected_code.get():
+        return False
+    return (call.operation, call.code) not in _MAY_MISS
+
+
 class _Span(tracing.Span):
     def __init__(self, span: Any, parent: Any = None, is_sending: bool = False):
         self._span = span
@@ -73,6 +86,12 @@ class _Span(tracing.Span):
     def sent_many(self, ids: list[str]) -> list[str]:
         self._span.set_attribute("messaging.batch.message_count", len(ids))
         return ids
+
+    def link(self, headers: Mapping[str, str]) -> None:
+        carried = propagate.extract(headers, context.Context())
+        creation = trace.get_current_span(carried).get_span_context()
+        if creation.is_valid and creation.span_id != self._span.get_span_context().span_id:
+            self._span.add_link(creation)
 
     def leave(self, error: BaseException | None) -> None:
         _is_sending.set(self._was_sending)
@@ -116,9 +135,9 @@ class _Tracer:
                **options: Any) -> Any:
         span_kind = trace.SpanKind.CONSUMER if kind == "process" else trace.SpanKind.PRODUCER
         return self._tracer.start_span(f"{operation} {topic}", kind=span_kind, attributes={
-            "messaging.system": "rukun", "messaging.operation.name": operation,
-            "messaging.operation.type": kind, "messaging.destination.name": topic, **(more or {})},
-            **options)
+            "messaging.system": "rukun", "messaging.system.name": "rukun",
+            "messaging.operation.name": operation, "messaging.operation.type": kind,
+            "messaging.destination.name": topic, **(more or {})}, **options)
 
     def send(self, operation: str, topic: str) -> tracing.Span:
         return _Span(self._start(operation, "send", topic), is_sending=True)
@@ -149,7 +168,9 @@ class _Tracer:
         span = self._tracer.start_span(
             call.operation, kind=trace.SpanKind.CLIENT, start_time=end - int(call.duration * 1e9),
             attributes={"rukun.outcome": call.outcome})
-        if call.code not in (None, "cancelled"):
+        if call.code is not None:
+            span.set_attribute("rukun.code", call.code)
+        if _is_failure(call):
             span.set_attribute("error.type", call.code)
             span.set_status(trace.Status(trace.StatusCode.ERROR))
         span.end(end)

@@ -11,6 +11,7 @@ import enum
 import functools
 import random
 import types
+import typing
 import uuid
 import zoneinfo
 from collections.abc import Callable
@@ -44,6 +45,24 @@ class Private:
 
 class Tagged(str):
     tag: Any
+
+
+class Safe(str):
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return "safe"
+
+
+class Masked(int):
+    """It hides its value from `int()`."""
+
+    def __int__(self) -> int:
+        return 0
+
+
+class Noted(float):
+    __slots__ = ("note",)
 
 
 class Number(enum.IntEnum):
@@ -158,6 +177,11 @@ EQUAL_LEAVES = [
     _choice(_at("Europe/Berlin"), _at("Europe/Paris"), lambda moment: str(moment.tzinfo)),
     _choice(collections.OrderedDict(x=1, y=2), collections.OrderedDict(y=2, x=1), list),
     Shape(lambda text: _with(Tagged("x"), tag=text), lambda value: value.tag),
+    _choice("x", Safe("x"), type), Shape(Safe, str.upper), _choice(Masked(1), Masked(2), hex),
+    Shape(lambda text: _with(Noted(1), note=text), lambda value: value.note),
+    _choice(collections.Counter("xy"), collections.Counter("yx"), list),
+    _choice(collections.defaultdict(int), collections.defaultdict(list)),
+    Shape(lambda text: _with(collections.OrderedDict(), tag=text), lambda value: value.tag),
     Shape(WithSecret, lambda value: value.hidden)]
 LEAVES = [
     Shape(str, str), Shape(str.encode, bytes), _choice(None, "null"), _choice(0.0, -0.0),
@@ -205,3 +229,55 @@ def shapes(leaves: list[Shape], seed: int, count: int) -> list[Shape]:
     return [*leaves, *pairs, *(_nested(choose(CONTAINERS), _nested(choose(CONTAINERS),
                                                                    choose(pairs)))
                                for _ in range(count))]
+
+
+class Aliased(pydantic.BaseModel, extra="forbid"):
+    both: int = pydantic.Field(0, alias="Both")
+    written: int = pydantic.Field(0, serialization_alias="Written")
+    read: int = pydantic.Field(0, validation_alias="Read")
+    differs: int = pydantic.Field(0, validation_alias="in", serialization_alias="out")
+    id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+    pet: Cat | Dog = pydantic.Field(Cat(), discriminator="kind")
+
+
+class Frozen(pydantic.BaseModel, frozen=True):
+    id: int
+    note: str = ""
+
+
+@dataclasses.dataclass
+class Annotated:
+    id: typing.Annotated[int, pydantic.Field(serialization_alias="Id")]
+
+
+def typed(choose: random.Random, depth: int) -> tuple[Any, Callable[[], Any]]:
+    """A type for `Task`, and a builder of its values. Their models have random fields set."""
+    def some(kind: Any, **given: Any) -> Any:
+        return kind(**{name: item for name, item in given.items() if choose.random() < 0.5})
+
+    if depth == 0:
+        return choose.choice([
+            (Patch, lambda: some(Patch, title=None, tags=[])), (Annotated, lambda: Annotated(1)),
+            (Aliased, lambda: some(Aliased, Both=1, written=2, Read=3, pet=Dog(), **{"in": 4})),
+            (frozenset[Frozen], lambda: frozenset(
+                choose.choice([Frozen(id=id), Frozen(id=id, note="")]) for id in range(9)))])
+    kind, build = typed(choose, depth - 1)
+    model = pydantic.create_model("Outer", other=(int, 0), item=(kind, pydantic.Field(
+        **choose.choice([{}, {"serialization_alias": "Item"}]))))
+    box, root = dataclasses.make_dataclass("Box", [("item", kind)]), pydantic.RootModel[kind]
+    return choose.choice([
+        (list[kind], lambda: [build(), build()]), (tuple[int, kind], lambda: (1, build())),
+        (dict[int, kind], lambda: {2: build(), 1: build()}), (kind | None, build),
+        (model, lambda: model(item=build())), (box, lambda: box(build())),
+        (root, lambda: root(build()))])
+
+
+def set_fields(value: Any) -> Any:
+    """Which fields each model within the value has set."""
+    if isinstance(value, pydantic.BaseModel):
+        return sorted(value.model_fields_set), set_fields(vars(value))
+    if isinstance(value, frozenset):
+        return set_fields(sorted(value, key=repr))
+    if isinstance(value, dict) or dataclasses.is_dataclass(value):
+        return set_fields(list(getattr(value, "__dict__", value).values()))
+    return list(map(set_fields, value)) if isinstance(value, (list, tuple)) else None

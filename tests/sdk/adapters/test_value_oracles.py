@@ -1,12 +1,14 @@
-"""Calls that differ never share a key of memoize, and TypedSerializer returns what it accepts."""
+"""Calls that differ never share a key of memoize, and serializers return what they accept."""
 
 import asyncio
+import collections
 import contextlib
 import functools
 import inspect
 import json
 import os
 import pickle
+import random
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -135,6 +137,9 @@ def test_what_can_be_described_is_accepted(key_of: Any) -> None:
     clients = [client, rukun.aio.Client(client), rukun.Client("127.0.0.1:1", connect=False)]
     values = [*clients, *(make(it, name) for make in handles for it in clients for name in "ab"),
               json, dict, len, top_level, generated.Pair(1), generated.Number.ONE, float("inf"),
+              generated.Safe("a"), generated.Masked(1), generated.Noted(1), generated.Tagged("a"),
+              collections.Counter("a"), collections.OrderedDict(a=1),
+              collections.defaultdict(int, a=1),
               generated.Box({1}), *(generated.Model(password=text) for text in "ab")]
     for place in as_argument, captured:
         keys = [key_of(client, place, value) for value in values]
@@ -195,3 +200,18 @@ def test_ordinary_values_are_accepted(value: Any) -> None:
 def test_a_default_that_was_changed_in_place_is_stored() -> None:
     (patch := generated.Patch()).tags.append("x")
     assert round_trip(patch).model_dump(exclude_unset=True) == {"tags": ["x"]}
+
+
+def test_a_task_keeps_values_and_set_fields_with_any_alias() -> None:
+    choose, changed = random.Random(SEED), []
+    for _ in range(150):
+        kind, build = generated.typed(choose, choose.randrange(4))
+        task = rukun.Task("t", kind)
+        for value in build(), build():
+            try:
+                received = task._payloads.decode(task.encode(value).data)
+            except ValueError as error:
+                received = error
+            if (received, generated.set_fields(received)) != (value, generated.set_fields(value)):
+                changed.append((value, received))
+    assert not changed, f"{len(changed)} values changed, such as {changed[:2]}"

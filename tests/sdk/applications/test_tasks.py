@@ -79,7 +79,9 @@ def test_both_sides_get_objects_and_the_cluster_has_plain_json(connect, task, ha
     drain(app)
     assert [status.result for status in updates] == [ticket.result()]
     assert ticket.result() == task.ticket(connect(), ticket.id).result() == Invoice(totalDue=2.5)
-    assert app.client.call("queue.job", id=ticket.id)["result"] == {"totalDue": 2.5, "note": ""}
+    assert app.client.call("queue.job", id=ticket.id)["result"] == {
+        "totalDue": 2.5, "note": "", "$unset": ["note"]}
+    assert app.client.queue(task.topic).status(ticket.id).result == {"totalDue": 2.5, "note": ""}
 
 
 def test_an_asyncio_client_gets_an_async_ticket(app, task):
@@ -260,3 +262,64 @@ def test_a_result_that_the_cluster_rejects_fails_the_attempt(app, topic):
     assert drain(app) == {"dead": 1}
     with pytest.raises(rukun.JobFailed, match="TooLarge|OutOfBounds"):
         ticket.result()
+
+
+class Update(pydantic.BaseModel, extra="forbid"):
+    id: int = pydantic.Field(serialization_alias="customerId")
+    name: str | None = pydantic.Field(None, alias="fullName")
+    email: str | None = None
+
+
+def test_unset_fields_are_listed_and_a_one_way_alias_is_not_used(app, topic):
+    task, queue, seen = rukun.Task(topic, Update), app.client.queue(topic), []
+    app.handler(task)(lambda job: seen.append(job.data.model_dump(exclude_unset=True)))
+    task.publish(app.client, Update(id=7, email=None))
+    stored = {"id": 7, "fullName": None, "email": None}
+    assert app.client.call("queue.peek", topic=topic)["messages"][0]["message"] == \
+        stored | {"$unset": ["fullName"]}
+    (job,) = queue.take()
+    assert job.data == queue.peek()[0]["message"] == stored
+    job.release()
+    queue.publish(stored, delay=60)  # As 0.8.0 has stored it.
+    drain(app)
+    assert seen == [{"id": 7, "email": None}, {"id": 7, "name": None, "email": None}]
+
+
+@pytest.mark.parametrize("data", [{"$unset": {"a": ""}, "a": 1}, {"$unset": ["a"]}, {"$unset": []}])
+def test_an_applications_own_unset_stays(client, topic, data):
+    rukun.Task(topic, dict).publish(client, data)
+    assert client.queue(topic).take()[0].data == data
+
+
+def test_submit_gives_objects_to_its_key_and_resumes_a_set_without_unset(client, topic):
+    task, queue = rukun.Task(topic, Update), client.queue(topic)
+    jobs = [task.encode(Update(id=id)) for id in (1, 2, 1)]
+    assert queue.jobset("keyed").submit(jobs, key=lambda update: update.id).total == 2
+    released = [{"id": id, "fullName": None, "email": None} for id in (1, 2, 1)]
+    for name, options in ("by position", {}), ("by data", {"key_by_data": True}):
+        queue.jobset(name).submit(released, **options)
+        assert queue.jobset(name).submit(jobs, **options).total == 3
+
+
+@pytest.mark.parametrize("by", ["publisher", "asyncio", "worker"])
+@pytest.mark.parametrize("before, keep, after", [
+    (None, None, 86_400), (0, None, 86_400), (60, None, 60), (10**6, None, 10**6), (10**6, 60, 60)])
+def test_only_an_explicit_keep_replaces_a_retention(app, topic, by, before, keep, after):
+    task = rukun.Task(topic, int, result=int, keep=keep)
+    if before is not None:
+        app.client.queue(topic).configure(keep_ms=before * 1000)
+    if by == "worker":
+        app.handler(task)(print)
+        drain(app)
+    elif by == "asyncio":
+        asyncio.run(task.publish(app.aio, 1))
+    else:
+        task.publish(app.client, 1)
+    assert app.client.queue(topic).info()["keep_ms"] == after * 1000
+
+
+@pytest.mark.parametrize("timing", [{"every": 60}, {"cron": "0 3 * * *"}])
+def test_a_schedule_needs_a_payload_that_can_be_none(app, topic, timing):
+    with pytest.raises(ValueError, match="payload is None; allow None"):
+        app.handler(rukun.Task(topic, Export), **timing)
+    app.handler(rukun.Task(topic, Export | None), **timing)(print)

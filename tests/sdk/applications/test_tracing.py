@@ -85,7 +85,8 @@ def test_the_spans_follow_the_messaging_conventions(client, topic, traces):
     queue.publish_many([1, 2], delay=600)
     with traces.span("loop"), queue.take()[0]:
         pass
-    common = {"messaging.system": "rukun", "messaging.destination.name": queue.topic}
+    common = {"messaging.system": "rukun", "messaging.system.name": "rukun",
+              "messaging.destination.name": queue.topic}
     sending = common | {"messaging.operation.name": "publish", "messaging.operation.type": "send"}
     (one, many), (process,) = traces.named("publish a"), traces.named("process a")
     assert (one.kind, one.attributes) == (SpanKind.PRODUCER, sending | {"messaging.message.id": id})
@@ -173,3 +174,29 @@ def test_uninstrument_ends_spans_and_headers(client, topic, traces):
     with traces.span("request"):
         client.queue(topic).publish(None)
     assert (traces.paths(), client.queue(topic).take()[0].headers) == (["request"], {})
+
+
+def test_normal_outcomes_of_requests_are_no_errors(client, topic, traces):
+    cache, runs = client.cache(topic), []
+
+    def compute():
+        runs.append(len(runs) or cache.delete("key"))
+
+    with traces.span("request"), client.lock(topic):
+        cache.fill("key", compute, ttl=60)
+        pytest.raises(rukun.Exists, cache.put, "key", 1, if_absent=True)
+        pytest.raises(rukun.LockHeld, client.lock(topic, wait=0).acquire)
+        client.queue(f"{topic}/new").take(keepalive=True)
+        rukun.Task(f"{topic}/typed", int, result=int).publish(client, 1)
+    spans = [span for name in ("cache.put", "lock.acquire", "queue.info")
+             for span in traces.named(name) if "rukun.code" in span.attributes]
+    assert [(span.attributes["rukun.code"], span.status.is_ok) for span in spans] == [
+        (code, True) for code in ("void_token", "exists", "held", "not_found", "not_found")]
+
+
+def test_a_batch_links_to_its_messages(client, topic, traces):
+    with traces.span("request"):
+        messages = [rukun.Message(f"{topic}/a", number) for number in range(2)]
+    client.queue(f"{topic}/a").publish_many([*messages, 2])
+    assert [link.context.span_id for link in traces.named("publish a")[0].links] == \
+        [span.context.span_id for span in traces.named("create a")]

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar, get_origin
 
 from .. import _rukun
-from . import equality, values
+from . import equality, unset, values
 
 T = TypeVar("T")
 
@@ -106,6 +106,12 @@ class Codec:
 
     def decode(self, data: bytes, encoding: int) -> Any:
         return data if encoding == _rukun.RAW else self.from_json(values.decode(data, encoding))
+
+    def decode_job(self, data: bytes, encoding: int) -> Any:
+        """For a job's data or result, which a `Task` may have written."""
+        if encoding == _rukun.RAW or not unset.may_be_in(data):
+            return self.decode(data, encoding)
+        return self.from_json(unset.stripped(values.decode(data, encoding)))
 
 
 class _Type(NamedTuple):

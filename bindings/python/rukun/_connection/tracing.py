@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from .reports import CallInfo
@@ -23,6 +26,9 @@ class Span:
 
     def sent_many(self, ids: list[str]) -> list[str]:
         return ids
+
+    def link(self, headers: Mapping[str, str]) -> None:
+        """Relates a batch to the trace in which one of its messages was created."""
 
     def leave(self, error: BaseException | None) -> None:
         """The span of an attempt stops being the current one, because its block has ended."""
@@ -56,6 +62,18 @@ class Tracer(Protocol):
 
 NO_SPAN = Span()
 tracer: Tracer | None = None
+#: The error code that the SDK handles itself in the current calls.
+expected_code: contextvars.ContextVar[str | None] = contextvars.ContextVar(
+    "rukun.expected_code", default=None)
+
+
+@contextlib.contextmanager
+def expecting(code: str) -> Iterator[None]:
+    token = expected_code.set(code)
+    try:
+        yield
+    finally:
+        expected_code.reset(token)
 
 
 def send(operation: str, topic: str) -> Span:

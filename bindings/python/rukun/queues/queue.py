@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .. import _rukun, errors, records
-from .._base import values
+from .._base import unset, values
 from .._base.values import Duration
 from .._connection import paging, tracing, waits
 from .._connection.base_client import BaseClient
@@ -300,7 +300,7 @@ class Queue(Consumer):
                 self._client._codec, self._topic, data, ids, atomic, publish_options(
                     id, group, delay, priority, ttl, headers, deliver_at=deliver_at, fence=fence,
                     fence_name=fence_name, tenant=tenant, jobset=jobset))
-            with batch.sending():
+            with batch.sending(span):
                 for arguments in batch.requests:
                     handle = self._client._handle()  # before the lookup: see greenlets
                     batch.ids += getattr(_rukun, batch.function)(handle, *arguments)
@@ -312,7 +312,8 @@ class Queue(Consumer):
         """The topic's visibility timeout, cached for a few seconds."""
         if time.monotonic() >= self._visibility_expires:
             try:
-                self._note_visibility(self.info())
+                with tracing.expecting("not_found"):
+                    self._note_visibility(self.info())
             except errors.NotFound:
                 self._note_visibility({})
         return self._known_visibility
@@ -377,7 +378,7 @@ class Queue(Consumer):
         a dead letter can still be inspected."""
         for field in record.keys() & fields:
             with contextlib.suppress(ValueError):
-                record[field] = self._client._codec.from_json(record[field])
+                record[field] = self._client._codec.from_json(unset.stripped(record[field]))
         return record
 
     def job(self, id: str) -> dict[str, Any]:

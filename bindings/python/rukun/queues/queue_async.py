@@ -159,7 +159,8 @@ class Queues(Consumer):
         inner = self._inner
         if not inner._has_several:
             return await Queue(inner._queues[inner._label], self._calls)._visibility()
-        return await paging.run_async(inner._shortest_visibility(), self._call_briefly)
+        with tracing.expecting("not_found"):
+            return await paging.run_async(inner._shortest_visibility(), self._call_briefly)
 
     async def _call_briefly(self, operation: str, **fields: Any) -> dict[str, Any]:
         try:
@@ -216,7 +217,7 @@ class Queue(Consumer):
                     id, group, delay, priority, ttl, headers, deliver_at=deliver_at, fence=fence,
                     fence_name=fence_name, tenant=tenant, jobset=jobset))
             start = getattr(_rukun, f"{batch.function}_start")
-            with batch.sending():
+            with batch.sending(span):
                 for arguments in batch.requests:
                     batch.ids += await self._calls.run(
                         start, await self._calls.handle(), *arguments)
@@ -225,7 +226,8 @@ class Queue(Consumer):
     async def _visibility(self) -> float:
         if time.monotonic() >= self._inner._visibility_expires:
             try:
-                self._inner._note_visibility(await self.info())
+                with tracing.expecting("not_found"):
+                    self._inner._note_visibility(await self.info())
             except errors.NotFound:
                 self._inner._note_visibility({})
         return self._inner._known_visibility

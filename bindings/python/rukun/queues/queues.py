@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from .. import _rukun, errors
 from .._base import values
-from .._connection import paging
+from .._connection import paging, tracing
 from .._connection.base_client import BaseClient
 from ._attempts.base_job import BaseJob
 from .job import Job
@@ -63,7 +63,8 @@ class Queues(Consumer):
     def _visibility(self) -> float:
         if not self._has_several:
             return self._queues[self._label]._visibility()
-        return paging.run(self._shortest_visibility(), self._call_briefly)
+        with tracing.expecting("not_found"):
+            return paging.run(self._shortest_visibility(), self._call_briefly)
 
     def _call_briefly(self, operation: str, **fields: Any) -> dict[str, Any]:
         before = _rukun.deadline_use(

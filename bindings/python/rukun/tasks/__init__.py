@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 from .. import errors
 from .._base import notices, values
 from .._base.values import Duration
-from .._connection import paging
+from .._connection import paging, tracing
 from ..client import Client
 from ..queues._running.returned import CONTAINERS
 from ..queues.messages import Message
@@ -25,7 +25,7 @@ __all__ = ["AsyncTicket", "Task", "Ticket"]
 P = TypeVar("P")
 R = TypeVar("R")
 
-_KEEP_SECONDS = 86_400
+_KEEP_MS = 86_400_000
 
 
 class Task(Generic[P, R]):
@@ -37,7 +37,7 @@ class Task(Generic[P, R]):
     payload, result: any type that Pydantic can validate, such as a dataclass or a model. Both are
         stored as plain JSON, whatever the client's serializer is.
     keep: how long the status and result stay after the job's end. Publishers and workers set it as
-        the topic's keep_ms. Default: a day if there is a result, and otherwise the topic's."""
+        the topic's keep_ms. Default: the topic's. If that is 0 and there is a result, a day."""
 
     @overload
     def __init__(self: Task[P, None], topic: str, payload: type[P], *,
@@ -56,8 +56,6 @@ class Task(Generic[P, R]):
         self.result = None if result in (None, type(None)) else result
         self._payloads = Schema(payload, f"the payload of {topic!r}")
         self._results = Schema(result, f"the result of {topic!r}")
-        if keep is None and self.result is not None:
-            keep = _KEEP_SECONDS
         self._keep_ms = values.optional(keep, "keep")
         #: The clients that have set keep_ms, and how often each had switched its cluster by then.
         self._declared: weakref.WeakKeyDictionary[Client, int] = weakref.WeakKeyDictionary()
@@ -91,12 +89,14 @@ class Task(Generic[P, R]):
         data = self.encode(payload)
         if not _is_blocking(client):
             return self._publish_async(client, data, options)
-        paging.run(self._declare(client), client.call)
+        with tracing.expecting("not_found"):
+            paging.run(self._declare(client), client.call)
         return self.ticket(client, client.queue(self.topic).publish(data, **options))
 
     async def _publish_async(self, client: aio.Client, data: values.Json,
                              options: dict[str, Any]) -> AsyncTicket[R]:
-        await paging.run_async(self._declare(client._inner), client.call)
+        with tracing.expecting("not_found"):
+            await paging.run_async(self._declare(client._inner), client.call)
         return self.ticket(client, await client.queue(self.topic).publish(data, **options))
 
     @overload
@@ -112,10 +112,12 @@ class Task(Generic[P, R]):
 
     def _declare(self, client: Client) -> paging.Steps[None]:
         """A worker in another language does not know the task, so its publisher keeps results."""
-        if self._keep_ms is None or self._declared.get(client) == client.connection.switches:
+        if (self._keep_ms is None and self.result is None) or \
+                self._declared.get(client) == client.connection.switches:
             return
         try:
-            yield "queue.configure", {"topic": self.topic, "keep_ms": self._keep_ms}
+            if (keep_ms := self._keep_ms or (yield from self._missing_keep())) is not None:
+                yield "queue.configure", {"topic": self.topic, "keep_ms": keep_ms}
         except errors.Forbidden:
             notices.warn_once("rukun: %s: without the permission queue.configure, results are kept "
                               "only if a worker sets keep_ms", self.topic, subject=self.topic)
@@ -123,6 +125,29 @@ class Task(Generic[P, R]):
             error.outcome = "not_done"  # of the publish
             raise
         self._declared[client] = client.connection.switches
+
+    def _missing_keep(self) -> paging.Steps[int | None]:
+        """The default for a topic that keeps no results. Any other retention is left alone."""
+        if self.result is None:
+            return None
+        try:
+            info = yield "queue.info", {"topic": self.topic}
+            return None if info.get("keep_ms") else _KEEP_MS
+        except errors.NotFound:
+            return _KEEP_MS
+        except errors.Forbidden:
+            notices.warn_once("rukun: %s: without the permission queue.info, a task leaves keep_ms "
+                              "as it is; pass keep= to Task", self.topic, subject=self.topic)
+            return None
+
+    def _check_schedule(self) -> None:
+        try:
+            self._payloads.decode(b"null")
+        except ValueError:
+            raise ValueError(
+                f"the task {self.topic!r} cannot have cron= or every=, because such a job's "
+                "payload is None; allow None in its type, or call client.schedule(name).set(topic, "
+                "task.encode(payload), ...)") from None
 
     def _decode(self, data: bytes, encoding: int) -> Any:
         return self._payloads.decode(data, encoding)

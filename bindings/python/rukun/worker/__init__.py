@@ -182,6 +182,8 @@ class Worker:
         timing = values.options(cron=cron, every=every, timezone=timezone, missed=missed,
                                 overlap=overlap)
         fields = schedule.set_fields(self.client._codec, name, **timing) if timing else None
+        if timing and task is not None:
+            task._check_schedule()
         limits = Limits(timeout, limit, cancel_with_job)
 
         def register(function: F) -> F:
@@ -215,7 +217,7 @@ class Worker:
         consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
         source = self.client.queues(*handlers, order=self.order, consumer=consumer)
         declarations = Declarations(self.client, {
-            name: Declaration(defaults | each.settings, each.schedule)
+            name: Declaration(defaults | each.settings, each.schedule, each.task)
             for name, each in handlers.items()})
         terminated: list[bool] = []
         self._has_unfinished_jobs = False

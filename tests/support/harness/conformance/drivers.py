@@ -38,7 +38,7 @@ CAPABILITIES = EXTENSIONS | frozenset("""
     elections observe publish_many consume keepalive worker worker_concurrency
     job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
     duplicates stop_notice cancel_events jobsets worker_slots wait_for suspect_probe
-    skipping_middleware
+    skipping_middleware decoded_jobs
     failing_run lasting_run fill_timeout empty_fill run_cancel run_on_error timeout_option
     own_topic zero_options consume_batches
 """.split())

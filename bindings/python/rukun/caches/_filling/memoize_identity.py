@@ -6,6 +6,7 @@ than can be seen, such as a request or a connection, there is none."""
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import datetime
 import decimal
@@ -32,6 +33,10 @@ _SCALARS = frozenset((
     datetime.timedelta, datetime.timezone, decimal.Decimal, uuid.UUID, pathlib.PosixPath,
     pathlib.PurePosixPath, pathlib.PureWindowsPath))
 _CONSTANTS = (int, enum.Enum, datetime.time, *_SCALARS)
+_ORDERED_MAPPINGS = (collections.Counter, collections.defaultdict, collections.OrderedDict)
+#: Each returns the plain value of an instance of a subclass, whatever that class overrides.
+_SUBCLASSED: dict[type, Callable[[Any], Any]] = {str: str.__str__, int: int.__int__,
+                                                 float: float.__float__}
 _LRU_CACHE = type(functools.lru_cache(print))
 _ROUTINES = (types.FunctionType, types.MethodType, types.BuiltinFunctionType, functools.partial,
              types.MethodDescriptorType, types.WrapperDescriptorType, types.MethodWrapperType,
@@ -222,6 +227,11 @@ class Describer:
             return self._parts([equality.state_of(value), given])
         if codec.is_lossless(value):
             return [json.dumps(codec.to_key(value), sort_keys=True)]
+        if kind in _ORDERED_MAPPINGS and not _has_attributes(value):
+            return self._parts([getattr(value, "default_factory", None), list(value.items())])
+        for base, plain in _SUBCLASSED.items():
+            if issubclass(kind, base) and _exposed(kind) is kind and not _has_attributes(value):
+                return [self.describe(plain(value))]
         raise Indescribable(f"an object of type {kind.__qualname__}")
 
     def _handle(self, handle: Any) -> list[Any]:
@@ -248,6 +258,12 @@ class Describer:
 def _name_of(kind: type) -> str:
     return stored_names.of("__main__" if kind.__module__ in _MAIN else kind.__module__,
                            kind.__qualname__)
+
+
+def _has_attributes(value: Any) -> bool:
+    slots = (name for base in type(value).__mro__ if "__slots__" in vars(base)
+             for name, member in vars(base).items() if inspect.ismemberdescriptor(member))
+    return bool(getattr(value, "__dict__", None)) or any(hasattr(value, name) for name in slots)
 
 
 def _contents(cell: Any) -> Any:

@@ -85,7 +85,7 @@ class BaseJob:
         """What was published: an object, or bytes."""
         if self._data is ...:
             if self._types is None:
-                self._data = self._attempt.client._codec.decode(self.raw, self.encoding)
+                self._data = self._attempt.client._codec.decode_job(self.raw, self.encoding)
             else:
                 self._data = self._types._decode(self.raw, self.encoding)
         return self._data

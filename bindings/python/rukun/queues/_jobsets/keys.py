@@ -9,6 +9,8 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
+from ..._base import unset, values
+
 KeyFunction = Callable[[Any], "str | int"]
 
 _HASH_DIGITS = 24
@@ -42,16 +44,20 @@ class Keys:
 
     def add(self, data: Any, encoded: bytes, payload: dict[str, Any]) -> str:
         """encoded: the data as it is stored. payload: the same as a field of a request."""
-        key = self._hashed(encoded, payload) if self._key is None else _text_of(self._key(data))
+        item = data.source if type(data) is values.Json else data
+        key = self._hashed(data, encoded, payload) if self._key is None else \
+            _text_of(self._key(item))
         self._sum += int.from_bytes(hashlib.sha256(key.encode()).digest()[:_DIGEST_SIZE], "big")
         return key
 
-    def _hashed(self, encoded: bytes, payload: dict[str, Any]) -> str:
+    def _hashed(self, data: Any, encoded: bytes, payload: dict[str, Any]) -> str:
         if "data" not in payload:
             canonical = b"b" + encoded
         else:
             value = json.loads(encoded, parse_float=_portable_float) \
                 if _may_have_float(encoded) else payload["data"]
+            if unset.may_be_in(encoded) and type(data) is values.Json:
+                value = unset.stripped(value)
             canonical = b"j" + _to_json(value).encode(errors="surrogatepass")
         text = hashlib.sha256(canonical).hexdigest()[:_HASH_DIGITS]
         count = self._occurrences[text] = self._occurrences.get(text, 0) + 1

@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 from ... import _rukun, errors
-from ..._base import values
+from ..._base import unset, values
 from ..._base.serializers import Codec
 from ..._connection import paging
 from ..._connection.paging import Steps
@@ -48,8 +48,8 @@ def results(codec: Codec, key: Fields, state: str | None,
 def _result(codec: Codec, row: Fields) -> Any:
     if "result_base64" in row:
         encoding = _rukun.MSGPACK if "encoding" in row else _rukun.RAW
-        return codec.decode(base64.b64decode(row["result_base64"]), encoding)
-    return codec.from_json(row["result"]) if "result" in row else None
+        return codec.decode_job(base64.b64decode(row["result_base64"]), encoding)
+    return codec.from_json(unset.stripped(row["result"])) if "result" in row else None
 
 
 def _dead_letter_topics(topic: str) -> Steps[list[str]]:

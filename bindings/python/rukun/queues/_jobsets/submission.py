@@ -7,7 +7,7 @@ import zlib
 from typing import Any, NamedTuple
 
 from ... import _rukun, errors
-from ..._base import values
+from ..._base import unset, values
 from ..._base.serializers import Codec
 from ..._connection.paging import Steps
 from ...records import JobSetInfo
@@ -123,13 +123,14 @@ class Submission:
         if self._submitted is not None:
             self._require_known(hashed)
             return self._count % _BATCH_MAX == 0
-        canonical = to_sorted_json(payload).encode()
+        has_unset = type(data) is values.Json and unset.may_be_in(encoded)
+        canonical = to_sorted_json(unset.stripped(payload) if has_unset else payload).encode()
         self._count += 1
         self._checksum = zlib.crc32(canonical, self._checksum)
         if self._count == self._stored_count:
             self._has_stored_prefix = self._checksum == self._stored_checksum
         self._batch.append(_Job(payload | self._options, key, hashed, self._checksum))
-        self._batch_bytes += len(canonical) + len(key) + self._options_bytes
+        self._batch_bytes += max(len(canonical), len(encoded)) + len(key) + self._options_bytes
         return len(self._batch) == _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES
 
     def _require_known(self, hashed: str) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 from ... import errors
 from ..._base import values
 from ..._base.serializers import Codec
+from ..._connection import tracing
 from ..messages import Message
 
 #: A message as librukun takes it: topic, (bytes, encoding) and options.
@@ -37,12 +38,13 @@ class Batch:
         if is_atomic and len(items) > _BATCH_MAX:
             raise errors.OutOfBounds(f"messages: got {len(items)}, and an atomic batch has at most "
                                      f"{_BATCH_MAX}; pass atomic=False")
+        self._messages = [item for item in items if isinstance(item, Message)]
         #: Of the messages that are stored.
         self.ids: list[str] = []
         #: The function of librukun, and its arguments after the client for each request.
         self.function = "queue_publish_many"
         self.requests: list[tuple[Any, ...]]
-        if is_atomic and ids is None and not any(isinstance(item, Message) for item in items):
+        if is_atomic and ids is None and not self._messages:
             self.requests = [(topic, [codec.encode(item) for item in items], options)]
             return
         publish_ids = _publish_ids(options.pop("publish_id", None), ids, len(items))
@@ -54,8 +56,10 @@ class Batch:
         self.requests = [(topic, chunk) for chunk in ([lines] if is_atomic else _chunks(lines))]
 
     @contextlib.contextmanager
-    def sending(self) -> Iterator[None]:
+    def sending(self, span: tracing.Span) -> Iterator[None]:
         """Surrounds the requests, whose results the caller adds to `ids`."""
+        for message in self._messages:
+            span.link(message._options.get("headers", {}))
         try:
             yield
         except errors.Error as error:

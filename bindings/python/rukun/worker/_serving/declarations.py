@@ -11,8 +11,10 @@ from typing import Any, NamedTuple
 
 from ... import _rukun, errors
 from ..._base import clock
+from ..._connection import paging
 from ...client import Client
 from ...queues.queues import SLOW_TOPIC_SECONDS
+from ...tasks import Task
 
 log = logging.getLogger("rukun")
 
@@ -29,6 +31,11 @@ _STOP_CHECK_SECONDS = 0.05
 class Declaration(NamedTuple):
     settings: dict[str, Any]  # of queue.configure
     schedule: dict[str, Any] | None  # the fields of schedule.set
+    task: Task[Any, Any] | None
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.settings or self.schedule or (self.task and self.task.result is not None))
 
 
 class Declarations:
@@ -38,7 +45,7 @@ class Declarations:
     def __init__(self, client: Client, declarations: dict[str, Declaration]):
         self._client = client
         self._declarations = {topic: each for topic, each in declarations.items()
-                              if each.settings or each.schedule is not None}
+                              if not each.is_empty}
         self._topic_count = len(declarations)
         self._ended, self._cancel = threading.Event(), _rukun.cancel()
         self._changed = threading.Condition()
@@ -101,10 +108,13 @@ class Declarations:
     def _declare(self, topic: str, switches: int) -> None:
         """Retries until it succeeds, or until the thread of a later switch takes over."""
         _rukun.cancel_use(self._cancel)
-        settings, schedule = self._declarations[topic]
+        settings, schedule, task = self._declarations[topic]
         was_full = False
         while self._client.connection.switches == switches:
             try:
+                if task is not None and "keep_ms" not in settings and (
+                        keep_ms := paging.run(task._missing_keep(), self._client.call)):
+                    self._client.queue(topic).configure(keep_ms=keep_ms)
                 if settings:
                     self._client.queue(topic).configure(**settings)
                 if schedule is not None:

@@ -9,6 +9,7 @@ PROTOCOL = "rpc"
 LACKS = {
     "fill_timeout": "a cached function has no option timeout",
     "consume": "C has no iterators",
+    "decoded_jobs": "a delivery has its data as it is stored",
     "handler_timeout": "C cannot abandon a function that runs in the caller's thread",
     "worker_slots": "a slot is the caller's thread, which waits for its own ack",
     "suspect_probe": "a pool always polls for all of its idle threads",
