@@ -50,6 +50,29 @@ def rukun_asyncio(topics: list[str], jobs: list[Data]) -> None:
     return rukun(topics, jobs) if jobs else asyncio.run(work())
 
 
+def rukun_kinds(topics: list[str], jobs: list[Data]) -> None:
+    """HANDLER is one of the kinds in the benchmark `attempts`. LIBRARIES has Pydantic."""
+    if jobs:
+        return rukun(topics, jobs)
+    sys.path.insert(0, os.environ["LIBRARIES"])
+    words, topic = os.environ["HANDLER"].split(), topics[0]
+    result = 7 if "result" in words else None
+
+    def blocking(job: Any) -> Any:
+        handle(job.data)
+        return job.ack(result) if "own" in words else result
+
+    async def asynchronous(job: Any) -> Any:
+        handle(job.data)
+        return result
+
+    if "typed" in words:
+        topic = load("rukun").Task(topic, dict, result=result and int)
+    worker = load("rukun.worker").Worker(load("rukun").Client(URL), concurrency=10)
+    worker.handler(topic)(asynchronous if "async" in words else blocking)
+    worker.run()
+
+
 def rukun_c(topics: list[str], jobs: list[Data]) -> None:
     if jobs:
         return rukun(topics, jobs)

@@ -1,4 +1,4 @@
-"""Measures a worker that drains a backlog, for the benchmarks `workers` and `handlers`."""
+"""Measures a worker that drains a backlog, for the benchmarks of workers."""
 
 import contextlib
 import os
