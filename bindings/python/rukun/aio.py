@@ -135,7 +135,7 @@ class Client:
         return await paging.run_async(
             paging.listing("quota.list", "quotas", prefix=prefix or None), self.call)
 
-    def cache(self, name: str = "", *, near: bool | _near.Near = False) -> Cache:
+    def cache(self, name: str = "default", *, near: bool | _near.Near = False) -> Cache:
         """See `rukun.Client.cache`. A near cache hit does not yield to the event loop."""
         inner = self._inner.cache(name, near=near)
         if isinstance(inner, _near.NearCache):

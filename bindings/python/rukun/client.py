@@ -204,14 +204,17 @@ class Client(BaseClient):
         """Returns the quotas and their current usage."""
         return paging.run(paging.listing("quota.list", "quotas", prefix=prefix or None), self.call)
 
-    def cache(self, name: str = "", *, near: bool | Near = False) -> Cache:
-        """The cache of that name; "" is the default one. No I/O.
+    def cache(self, name: str = "default", *, near: bool | Near = False) -> Cache:
+        """The cache of that name. No I/O.
 
         near: keep copies of what is read in this process, so that reading it again asks
             nobody; the nodes tell when they change. True, or `Near` with its bounds, which
             count the first time: all of a client share one near cache for a name."""
         if not isinstance(name, str):
             raise TypeError(f"name: expected str, got {type(name).__name__}")
+        if not name:
+            raise ValueError("name: it is empty; omit it for the default cache")
+        name = "" if name == "default" else name  # as requests name it
         if not near:
             return Cache(self, name)
         if near is not True and not isinstance(near, Near):

@@ -208,6 +208,7 @@ def test_stopping_with_a_pending_ack_is_no_failure(
     assert (queue.info()["ready"], queue.stats()["failed"]) == (1, 0)
 
 
+@pytest.mark.nightly  # it relies on a deadline of 2 s
 def test_a_wrapped_rejection_of_its_set_is_logged_as_a_snooze(
         endpoint: str, caplog: pytest.LogCaptureFixture) -> None:
     with rukun.Client(endpoint, deadline=2) as client:

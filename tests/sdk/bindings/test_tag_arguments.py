@@ -89,6 +89,13 @@ def test_memoize_takes_its_tags_from_the_arguments(cache):
         profile(0)
 
 
+def test_an_empty_cache_name_is_rejected(endpoint):
+    with rukun.Client(endpoint) as client:
+        assert client.cache().name == "default"
+        with pytest.raises(ValueError, match="omit it"):
+            client.cache("")
+
+
 def test_a_batch_keeps_unusual_values(cache):
     nested = []
     for _ in range(63):

@@ -66,7 +66,7 @@ class RukunCache(BaseCache):  # type: ignore[misc]
         super().__init__(params)
         try:  # Django's checks create each backend, so they report a mistake.
             options = self._options = cache_options.parse(location, params.get("OPTIONS") or {})
-            shared_client(options.endpoints, options.client).cache(options.cache_name)
+            shared_client(options.endpoints, options.client).cache(options.cache_name or "default")
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"invalid LOCATION or OPTIONS in CACHES: {error}") from error
         self._stores: dict[int, Store] = {}  # by process
@@ -81,7 +81,8 @@ class RukunCache(BaseCache):  # type: ignore[misc]
     def _store(self) -> Store:
         if (store := self._stores.get(process.current())) is None:
             store = self._stores[process.current()] = Store(
-                self.client.cache(self._options.cache_name), self._options.max_value_bytes,
+                self.client.cache(self._options.cache_name or "default"),
+                self._options.max_value_bytes,
                 "django_rukun")
         return store
 

@@ -52,7 +52,7 @@ class Cache:
 
     @property
     def name(self) -> str:
-        return self._name
+        return self._name or "default"
 
     def get(self, key: str, default: Any = None) -> Any:
         """The value, never older than what this client has seen or written; `default` if

@@ -24,7 +24,7 @@ def open_cache(url: str, name: str, options: dict[str, Any]) -> Cache:
     location = settings.locate(url)
     lazy: dict[str, Any] = {
         **location.options, **settings.client_options(options, location.prefix), "connect": False}
-    return Client(**lazy).cache(location.prefix + name)
+    return Client(**lazy).cache(location.prefix + name or "default")
 
 
 def failing_fast(function: Function) -> Function:
