@@ -99,7 +99,7 @@ LAYERS = {
                       | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/policy", "core/ring",
                       "server/dns", "server/redis"}, None),
-    "server/dns": ({"server/dns"}, None),
+    "server/dns": ({"core/base", "server/dns"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
                               "core/diagnosis", "server/dns", "server/rukund"}, None),
     **{f"{SQS}/{name}": (CORE | HOST | uses | {f"{SQS}/{name}"}, None)

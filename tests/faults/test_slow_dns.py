@@ -35,7 +35,8 @@ def machine(request):
     network = holder()
     try:
         subprocess.run(within(network, "ip", "link", "set", "lo", "up"), check=True)
-        with subprocess.Popen(within(network, sys.executable, "-c", NAME_SERVER, str(request.param)),
+        with subprocess.Popen(within(network, sys.executable, "-c", NAME_SERVER,
+                                     str(request.param)),
                               stdout=subprocess.PIPE) as server:
             server.stdout.readline()
             yield network

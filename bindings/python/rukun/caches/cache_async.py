@@ -30,6 +30,7 @@ class Cache:
     def __init__(self, inner: _cache.Cache, calls: Calls):
         self._inner = inner
         self._calls = calls
+        self._name = inner._name
 
     @property
     def name(self) -> str:
@@ -41,13 +42,13 @@ class Cache:
 
     async def entry(self, key: str) -> _cache.Entry | None:
         return self._inner._entry(await self._calls.run(
-            _rukun.cache_get_start, await self._handle(), self.name, key) or None)
+            _rukun.cache_get_start, await self._handle(), self._name, key) or None)
 
     async def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
         found: dict[str, Any] = {}
         for wanted in batches.of_keys(values.several(keys, "keys")):
             found |= self._inner._objects(await self._calls.run(
-                _rukun.cache_get_many_start, await self._handle(), self.name, wanted), wanted)
+                _rukun.cache_get_many_start, await self._handle(), self._name, wanted), wanted)
         return found
 
     async def put(self, key: str, value: Any, *, ttl: Duration | None = None,
@@ -61,12 +62,12 @@ class Cache:
             fields = self._inner._codec.value_fields(*stored) | options
             return int((await self._call("cache.put", key=key, **fields))["version"])
         version: int = await self._calls.run(
-            _rukun.cache_put_start, await self._handle(), self.name, key, stored, options)
+            _rukun.cache_put_start, await self._handle(), self._name, key, stored, options)
         return version
 
     async def put_many(self, entries: Mapping[str, Any], *, ttl: Duration | None = None,
                        soft_ttl: Duration | None = None, tags: Tags = None) -> dict[str, int]:
-        batch = batches.Batch(self.name, entries, self._inner._codec.encode,
+        batch = batches.Batch(self._name, entries, self._inner._codec.encode,
                               self._inner._put_options(ttl, soft_ttl, tags))
         if not entries:
             return {}
@@ -80,7 +81,7 @@ class Cache:
         if values.number(if_version, "if_version", 0) == 0:
             return bool((await self._call("cache.delete", key=key, if_version=0))["deleted"])
         return bool(await self._calls.run(
-            _rukun.cache_delete_start, await self._handle(), self.name, key, if_version or 0))
+            _rukun.cache_delete_start, await self._handle(), self._name, key, if_version or 0))
 
     async def delete_many(self, keys: Iterable[str]) -> int:
         wanted = values.several(keys, "keys")
@@ -92,7 +93,7 @@ class Cache:
     async def add(self, key: str, delta: int = 1, *, initial: int = 0,
                   ttl: Duration | None = None) -> int:
         value: int = await self._calls.run(
-            _rukun.cache_add_start, await self._handle(), self.name, key, delta, initial,
+            _rukun.cache_add_start, await self._handle(), self._name, key, delta, initial,
             values.optional(ttl, "ttl", _cache.COUNTER_REMEDY) or 0)
         return value
 
