@@ -41,6 +41,7 @@ UNREACHED = "it acts in the client or the handshake, in a situation that this ca
 
 C_EXCEPTIONS = {
     "an entry can have no tags": "*(tags)=empty",
+    "it is no option": "options(reserved)=*",
     "-1 is RUKUN_UNCHANGED, or no limit": """
         topic_opts(*)=negative redrive_opts(limit)=negative near_opts(bytes_max)=negative
     """,
