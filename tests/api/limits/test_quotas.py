@@ -369,7 +369,8 @@ def test_follow_ups_for_another_prefix_use_the_allowance(rpc):
     ack = {"id": second["id"], "publish": [{"topic": to, "data": 1}]}
     assert "purge the destinations" in rejection(rpc, "queue.ack", **ack)
     rpc.call("queue.purge", topic=to)
-    rpc.call("queue.ack", **ack)
+    # A write does not wait for a new measurement if the last one was slow, as after a stall.
+    wait_until(lambda: accepted(rpc, rpc.send("queue.ack", **ack)))
 
 
 def test_a_slow_subscriber_stops_only_its_source(rpc):

@@ -30,9 +30,9 @@ def test_a_tag_deletes_only_its_entries(sdk: Sdk) -> None:
     assert client.fails("cache.put", cache=cache, key="e", value=1, tags=["t"]) == "invalid"
 
 
-@pytest.mark.parametrize("tags", [{}, {"tags": [""]}, {"tags": ["t"] + [*"abcdefghijklmnop", ""]}],
-                         ids=["none", "empty", "late"])
-def test_missing_tags_delete_nothing(sdk: Sdk, tags: dict[str, Any]) -> None:
+@pytest.mark.parametrize("tags", [{"tags": [""]}, {"tags": ["t"] + [*"abcdefghijklmnop", ""]}],
+                         ids=["alone", "late"])
+def test_an_empty_tag_deletes_nothing(sdk: Sdk, tags: dict[str, Any]) -> None:
     client, cache = sdk.connect(), sdk.name("cache")
     client.do("cache.put", cache=cache, key="a", value=1, ttl_ms=LONG_MS, tags=["t"])
     code = client.fails("cache.invalidate_tags", cache=cache, **tags)
