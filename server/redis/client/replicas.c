@@ -172,6 +172,19 @@ static bool is_linked_to(const struct redisReply *listed,
            number_of(rk_redis_field(listed, "master-port")) == master->port;
 }
 
+/* After SENTINEL FAILOVER, the former master keeps its role for some seconds. It receives
+ * no writes meanwhile, but can be promoted again. */
+static bool awaits_demotion(const struct redisReply *listed,
+                            const struct rk_redis_link *master)
+{
+    return rk_slice_is_equal(rk_redis_field(listed, "flags"), RK_SLICE_LITERAL("slave")) &&
+           rk_slice_is_equal(rk_redis_field(listed, "role-reported"),
+                             RK_SLICE_LITERAL("master")) &&
+           master->server.run_id[0] != '\0' &&
+           !rk_slice_is_equal(rk_redis_field(listed, "runid"),
+                              rk_slice_of_string(master->server.run_id));
+}
+
 /* A Sentinel that monitors a host name lists a former master twice: by name and by address.
  */
 static uint32_t linked_count_of(const struct redisReply *list,
@@ -187,6 +200,9 @@ static uint32_t linked_count_of(const struct redisReply *list,
                 !rk_slice_is_equal(rk_redis_field(list->element[k], "runid"), run_id);
         count += is_counted;
     }
+    /* Any replica that has the writes would be promoted first. */
+    for (size_t i = 0; count == 0 && i < list->elements; i++)
+        count = awaits_demotion(list->element[i], master);
     return count;
 }
 

@@ -48,6 +48,17 @@ def test_failovers_with_a_crash_after_each(host, turns):
                             for order in stored(node, f"turn{turn}")}
 
 
+def test_writes_wait_for_the_former_master_if_it_is_the_only_replica():
+    with Sentinels(aof=True) as group, nodes_on(group.url()) as nodes:
+        node, old = nodes.wait_ready()["n1"], group.master()
+        group.data[2].kill()
+        await_count(node, 1)
+        group.order_failover(is_careful=False)
+        await_reason(node, "writes pause")
+        wait_until(lambda: publish(node, 1).status == 200, 60)
+        assert old.info("role") == "slave"
+
+
 def is_chosen(group, target):
     listed = [dict(zip(line[::2], line[1::2]))
               for line in group.sentinels[0]("SENTINEL", "REPLICAS", group.name)]

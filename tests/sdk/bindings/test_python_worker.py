@@ -338,3 +338,40 @@ def test_the_example_in_the_docs(server, client, tmp_path):
         client.schedule("reports").run()
         worker.wait_for("report for reports")
         assert worker.end(signal.SIGTERM) == 0
+
+
+def test_a_task_that_exits_fails_only_its_job(client, topic):
+    app = Worker(client=client)
+
+    async def tool(code):
+        if code:
+            sys.exit(code)
+
+    @app.handler(topic)
+    async def handle(job):
+        await asyncio.gather(tool(job.data))
+
+    queue = client.queue(topic)
+    queue.configure(keep_ms=600_000, deliveries_max=1)
+    with running(app):
+        assert [queue.wait(queue.publish(code), 60).state for code in (2, 0)] == ["dead", "done"]
+
+
+@pytest.mark.parametrize("kind", ["def", "async def"])
+def test_sigterm_ends_a_lifespan_that_never_starts(command, tmp_path, kind):
+    (tmp_path / "stuck.py").write_text(f"""
+import time
+from rukun.worker import Worker
+
+{kind} lifespan(app):
+    print("connecting")
+    time.sleep(600)
+    yield
+
+app = Worker(lifespan=lifespan)
+app.handler("stuck")(lambda job: None)
+""")
+    with command("stuck", "--shutdown-timeout", "0") as worker:
+        worker.wait_for("connecting")
+        worker.process.terminate()
+        assert worker.wait() == 1 and "the lifespan starts" in worker.output

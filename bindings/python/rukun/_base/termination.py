@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import sys
 import threading
 import types
 from collections.abc import Callable, Iterator
@@ -96,3 +97,22 @@ def on_sigterm(stop: Callable[[], object]) -> Iterator[None]:
             if not workers.installers and workers is _workers:
                 _uninstall()
                 workers.is_terminating = False
+
+
+@contextlib.contextmanager
+def enforced(grace: float, activity: str) -> Iterator[None]:
+    """Ends the process if the block outlasts SIGTERM by `grace` seconds."""
+    ended = threading.Event()
+
+    def watch() -> None:
+        while not ended.wait(0.1):
+            if _workers.is_terminating and not ended.wait(min(grace, threading.TIMEOUT_MAX)):
+                print(f"rukun: exiting after SIGTERM, while {activity}", file=sys.stderr,
+                      flush=True)
+                os._exit(1)
+
+    threading.Thread(target=watch, daemon=True, name="rukun-sigterm").start()
+    try:
+        yield
+    finally:
+        ended.set()

@@ -234,8 +234,9 @@ class Worker:
                 return True
             context = contextvars.copy_context()
             if self._lifespan is not None:
-                self.state, context = stack.enter_context(lifespans.entered(
-                    lifespans.manager_of(self._lifespan, self), loop, jobs.abort))
+                with termination.enforced(_grace(self.shutdown_timeout), "the lifespan starts"):
+                    self.state, context = stack.enter_context(lifespans.entered(
+                        lifespans.manager_of(self._lifespan, self), loop, jobs.abort))
             log.info("rukun: worker %s serves %s with concurrency %d", consumer,
                      ", ".join(handlers), self.concurrency)
             try:

@@ -7,10 +7,15 @@ import importlib
 import logging
 import os
 import sys
+import threading
+import traceback
 
 from .. import errors
 from .._base import commands
 from . import Worker
+
+#: How long the exit waits for threads that ended handlers have left, and for atexit functions.
+_EXIT_SECONDS = 10
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -60,6 +65,12 @@ def _exit_at_once(worker: Worker) -> None:
     os._exit(1)
 
 
+def _is_own(error: BaseException) -> bool:
+    """Whether the SDK has raised it, so that it needs no traceback."""
+    frame = [frame for frame, _ in traceback.walk_tb(error.__traceback__)][-1]
+    return str(frame.f_globals.get("__name__")).startswith("rukun.")
+
+
 def main() -> None:
     parser = _parser()
     arguments = parser.parse_args()
@@ -79,9 +90,14 @@ def main() -> None:
         print(f"rukun-worker: {error}", file=sys.stderr, flush=True)
         _exit_at_once(worker)
     except (errors.Error, ValueError) as error:
+        if not isinstance(error, errors.Error) and not _is_own(error):
+            raise
         sys.exit(f"rukun-worker: {error}")
     if worker._has_unfinished_jobs:
         _exit_at_once(worker)
+    limit = threading.Timer(_EXIT_SECONDS, _exit_at_once, [worker])
+    limit.daemon = True
+    limit.start()
 
 
 if __name__ == "__main__":

@@ -258,7 +258,8 @@ static bool is_refused(const struct rk_keeper *keeper, const struct rk_call *cal
     enum rk_op op = (enum rk_op)call->op;
     if (keeper->is_full && rk_op_info(op)->grows)
         (void)snprintf(why, RK_HOST_WHY_SIZE,
-                       "write rejected: the lock store is full; free memory in Redis or "
+                       "write rejected: the lock store is full; release locks, free memory "
+                       "in Redis or "
                        "raise maxmemory");
     else if (rk_shard_admits_lock(keeper->shard, op, why))
         return false;

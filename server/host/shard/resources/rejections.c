@@ -9,7 +9,8 @@ enum { OWNER_SHOWN_MAX = 40 };
 static const struct {
     const char *name, *remedy;
 } kinds[RK_HOLDING_COUNT] = {
-    [RK_HOLDS_MESSAGES] = {"messages", "consume and ack messages, or purge a topic"},
+    [RK_HOLDS_MESSAGES] = {"messages",
+                           "consume and ack messages, or purge or drop a topic"},
     [RK_HOLDS_CACHES] = {"cache entries", "delete cache entries"},
     [RK_HOLDS_LOCKS] = {"locks", "release locks"},
     [RK_HOLDS_PUBLISH_IDS] = {"publish IDs",

@@ -73,6 +73,8 @@ def invalidate(prefix: str, tags: Iterable[str]) -> paging.Steps[int]:
     if prefix is not OMITTED:
         if prefix is None:
             raise TypeError("prefix: expected str, got None; omit it to delete all entries")
+        if isinstance(prefix, (list, tuple, set)):
+            raise errors.Invalid("prefix: expected str; pass a list as tags=")
         fields["prefix"] = prefix
     if tags is OMITTED:
         return int((yield "cache.invalidate", fields).get("count", 0))

@@ -22,15 +22,27 @@ class Loop:
     def __init__(self) -> None:
         self._started: concurrent.futures.Future[asyncio.AbstractEventLoop] = \
             concurrent.futures.Future()
-        self._thread = threading.Thread(target=lambda: asyncio.run(self._main()), daemon=True,
-                                        name="rukun-loop")
+        self._thread = threading.Thread(target=self._serve, daemon=True, name="rukun-loop")
         self._thread.start()
         self._loop = self._started.result()
 
+    def _serve(self) -> None:
+        """Unlike asyncio.run, it goes on when a task exits. Whoever awaits it gets the error."""
+        with contextlib.closing(asyncio.new_event_loop()) as loop:
+            asyncio.set_event_loop(loop)
+            main = loop.create_task(self._main())
+            while not main.done():
+                with contextlib.suppress(SystemExit, KeyboardInterrupt, asyncio.CancelledError):
+                    loop.run_until_complete(main)
+
     async def _main(self) -> None:
-        self._closing = asyncio.Event()
-        self._started.set_result(asyncio.get_running_loop())
+        self._closing, loop = asyncio.Event(), asyncio.get_running_loop()
+        self._started.set_result(loop)
         await self._closing.wait()
+        others = asyncio.all_tasks() - {asyncio.current_task()}
+        await asyncio.gather(*(task for task in others if task.cancel()), return_exceptions=True)
+        await loop.shutdown_asyncgens()
+        await loop.shutdown_default_executor()
 
     def start(self, awaitable: Awaitable[Any]) -> concurrent.futures.Future[Any]:
         """Runs the awaitable in a new task. Pass the future to `result`."""
