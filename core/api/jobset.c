@@ -95,11 +95,11 @@ static bool is_trace_header(struct rk_slice name)
            rk_slice_is_equal(name, RK_SLICE_LITERAL("baggage"));
 }
 
-static uint64_t step_hash(const struct rk_message_in *step)
+static uint64_t step_hash(const struct rk_message_in *step, bool with_tenant)
 {
     if (step == NULL) return 0;
     const struct rk_slice texts[] = {step->topic, step->data.bytes, step->unique_key,
-                                     step->group, step->tenant};
+                                     step->group, with_tenant ? step->tenant : RK_SLICE_EMPTY};
     const uint64_t numbers[] = {step->data.encoding, step->unique_scope, step->priority,
                                 step->delay_ms,      step->deliver_at,   step->ttl_ms};
     uint64_t hash = 0;
@@ -115,15 +115,22 @@ static uint64_t step_hash(const struct rk_message_in *step)
     return hash;
 }
 
-uint64_t rk_jobset_fingerprint(const struct rk_request *request)
+void rk_jobset_fingerprints(uint64_t out[RK_FINGERPRINTS], const struct rk_request *request)
 {
-    if (request->on_complete == NULL && request->on_success == NULL &&
-        request->on_abort == NULL)
-        return 0;
-    uint64_t hash = rk_hash_mix(step_hash(request->on_complete), 1);
-    hash = rk_hash_mix(hash, step_hash(request->on_success));
-    if (request->on_abort != NULL) hash = rk_hash_mix(hash, step_hash(request->on_abort));
-    return (hash & RK_EXACT_MAX) | 1;
+    uint64_t hashes[RK_JOBSET_STEPS][2];
+    bool has_steps = false;
+    for (int i = 0; i < RK_JOBSET_STEPS; i++) {
+        const struct rk_message_in *step = rk_jobset_step_of(request, i);
+        has_steps |= step != NULL;
+        hashes[i][0] = hashes[i][1] = step_hash(step, false);
+        if (step != NULL && step->tenant.size != 0) hashes[i][1] = step_hash(step, true);
+    }
+    for (unsigned mask = 0; mask < RK_FINGERPRINTS; mask++) {
+        uint64_t hash = rk_hash_mix(hashes[RK_ON_COMPLETE][mask & 1], 1);
+        hash = rk_hash_mix(hash, hashes[RK_ON_SUCCESS][mask >> 1 & 1]);
+        if (request->on_abort != NULL) hash = rk_hash_mix(hash, hashes[RK_ON_ABORT][mask >> 2]);
+        out[mask] = has_steps ? (hash & RK_EXACT_MAX) | 1 : 0;
+    }
 }
 
 uint32_t rk_jobset_retainer(struct rk_slice owner)

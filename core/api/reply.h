@@ -60,6 +60,7 @@ struct rk_delivery_out {
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
     struct rk_slice tenant;
     struct rk_slice jobset;
+    struct rk_slice unique_key; /* peek */
     struct rk_slice topic; /* consume with `topics` */
     uint64_t
         published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
@@ -131,6 +132,10 @@ struct rk_topic_line {
     struct rk_topic_stats stats; /* dead: those of its dead letters */
     uint64_t
         oldest_ms; /* for so long a message that could be handed out was not; 0: none */
+    /* The tenant whose ready messages have waited longest for one of its own limits, the
+     * name of that limit, and that time. Only the diagnosis reads them. */
+    struct rk_slice limited_tenant, limit;
+    uint64_t limited_ms;
 };
 
 struct rk_cache_line { /* a cache in cache.top */
@@ -140,7 +145,7 @@ struct rk_cache_line { /* a cache in cache.top */
 };
 
 struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
-    struct rk_slice topic, state, consumer, reason;
+    struct rk_slice topic, state, consumer, reason, tenant;
     uint32_t attempts, failures;
     uint64_t published_at, taken_at, ended_at;
     struct rk_value progress, result;
@@ -162,7 +167,7 @@ struct rk_try_out { /* a delivery that failed */
 };
 
 struct rk_jobset_line { /* times are ms since 1970 in calendar time; 0: none */
-    struct rk_slice topic, name, state;
+    struct rk_slice topic, name, state, tenant;
     uint64_t incarnation;
     uint64_t total, pending, done, dead, removed;
     uint64_t added, checksum;
@@ -187,6 +192,7 @@ struct rk_note_out {
     struct rk_slice operation;
     struct rk_slice name; /* of what it was done to */
     struct rk_slice from; /* address */
+    struct rk_slice tenant, group;
 };
 
 struct rk_subscription_line {

@@ -73,7 +73,8 @@ SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET),
       DELIVERY(U64, failed_at, SET), DELIVERY(U32, failures, SET),
-      DELIVERY(BOOL, alone, SET), DELIVERY(TEXT, jobset, SET));
+      DELIVERY(BOOL, alone, SET), DELIVERY(TEXT, jobset, SET),
+      DELIVERY(TEXT, unique_key, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -132,7 +133,8 @@ SHAPE(role_line, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(STRINGS, rules, 
 #define NOTE(kind, member) PART_OF(rk_note_out, kind, member, #member, ALWAYS)
 #define NOTE_PARTS                                                                         \
     NOTE(U64, at), NOTE(TEXT, token), NOTE(TEXT, operation), NOTE(TEXT, name),             \
-        NOTE(TEXT, from)
+        NOTE(TEXT, from), PART_OF(rk_note_out, TEXT, tenant, "tenant", SET), \
+        PART_OF(rk_note_out, TEXT, group, "group", SET)
 SHAPE(note_line, rk_note_out, NOTE_PARTS);
 
 #define CACHE(member) PART_OF(rk_cache_stats, U64, member, #member, ALWAYS)
@@ -161,14 +163,15 @@ SHAPE(topic_numbers, rk_topic_line, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 SHAPE(cache_numbers, rk_cache_line, CACHE_NUMBERS);
 
 #define JOB(kind, member, when) PART_OF(rk_job_out, kind, member, #member, when)
-SHAPE(job, rk_job_out, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
+GROWN_SHAPE(job, rk_job_out, 1, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
       JOB(U32, attempts, ALWAYS), JOB(U32, failures, ALWAYS),
       JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET), JOB(U64, taken_at, SET),
       JOB(U64, ended_at, SET), JOB(TEXT, reason, SET), JOB(VALUE, progress, SET),
-      JOB(VALUE, result, SET));
-SHAPE(finished_line, rk_job_out, JOB(TEXT, id, ALWAYS), JOB(TEXT, state, ALWAYS),
+      JOB(VALUE, result, SET), JOB(TEXT, tenant, SET));
+GROWN_SHAPE(finished_line, rk_job_out, 1, JOB(TEXT, id, ALWAYS), JOB(TEXT, state, ALWAYS),
       JOB(U32, attempts, ALWAYS), JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET),
-      JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS), JOB(VALUE, result, SET));
+      JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS), JOB(VALUE, result, SET),
+ JOB(TEXT, tenant, SET));
 
 #define TRY(kind, member, when) PART_OF(rk_try_out, kind, member, #member, when)
 SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWAYS),
@@ -179,7 +182,7 @@ SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWA
     PART_OF(rk_jobset_line, TEXT, steps[step], wire, SET),                                 \
         PART_OF(rk_jobset_line, TEXT, step_topics[step], wire "_topic", SET)
 /* Also the log form, so new parts go at the end. */
-GROWN_SHAPE(jobset_line, rk_jobset_line, 11, JOBSET(TEXT, topic, ALWAYS),
+GROWN_SHAPE(jobset_line, rk_jobset_line, 12, JOBSET(TEXT, topic, ALWAYS),
             JOBSET(TEXT, name, ALWAYS), JOBSET(TEXT, state, ALWAYS),
             JOBSET(U64, total, ALWAYS), JOBSET(U64, pending, ALWAYS),
             JOBSET(U64, done, ALWAYS), JOBSET(U64, dead, ALWAYS),
@@ -190,7 +193,7 @@ GROWN_SHAPE(jobset_line, rk_jobset_line, 11, JOBSET(TEXT, topic, ALWAYS),
             JOBSET(BOOL, keyed, SET), JOBSET(U64, digest, SET), JOBSET(BOOL, shrunk, SET),
             JOBSET(U64, idle_ms, SET), JOBSET_STEP(RK_ON_COMPLETE, "on_complete"),
             JOBSET_STEP(RK_ON_SUCCESS, "on_success"), JOBSET_STEP(RK_ON_ABORT, "on_abort"),
-            JOBSET(U64, origin, SET));
+            JOBSET(U64, origin, SET), JOBSET(TEXT, tenant, SET));
 
 #define MEMBER(kind, member, when) PART_OF(rk_member_line, kind, member, #member, when)
 SHAPE(member_line, rk_member_line, MEMBER(TEXT, id, ALWAYS), MEMBER(I32, index, ALWAYS),
@@ -289,7 +292,7 @@ GROWN_SHAPE(log_listed, rk_listed, 4, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
             LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
-GROWN_SHAPE(log_delivery, rk_delivery_out, 12, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 13, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
@@ -297,14 +300,16 @@ GROWN_SHAPE(log_delivery, rk_delivery_out, 12, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
             DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET),
             DELIVERY(U32, failures, SET), DELIVERY(TEXT, jobset, SET),
-            DELIVERY(BOOL, is_final, SET));
+            DELIVERY(BOOL, is_final, SET), DELIVERY(TEXT, unique_key, SET));
 GROWN_SHAPE(log_result, rk_result, 1, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
             RESULT(U64, version, "version", ALWAYS),
             RESULT(BOOL, deleted, "deleted", ALWAYS),
             RESULT(BOOL, replaced, "replaced", SET));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
-GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
+GROWN_SHAPE(log_topic, rk_topic_line, 5, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED,
+            TOPIC_LINE(TEXT, limited_tenant, "limited_tenant"), TOPIC_LINE(TEXT, limit, "limit"),
+            TOPIC_LINE(U64, limited_ms, "limited_ms"));
 #define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
 GROWN_SHAPE(topic_all, rk_topic_stats, 18, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
             SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),
@@ -317,7 +322,7 @@ GROWN_SHAPE(topic_all, rk_topic_stats, 18, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL
             TOPIC_SET(U64, resume_at));
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
-SHAPE(log_note, rk_note_out, NOTE_PARTS);
+GROWN_SHAPE(log_note, rk_note_out, 2, NOTE_PARTS);
 
 #define LOG(kind, member)              RK_SHOW_AS(kind, member, #member, SET)
 #define LOG_LIST(member, count, shape) LIST_OF(LIST, member, count, #member, shape, SET)

@@ -253,7 +253,7 @@ struct rk_request {
     struct rk_slice cron;
     struct rk_slice timezone;
     struct rk_slice jobset;
-    struct rk_slice tenant, group; /* the selector: see api/contracts/selection.h */
+    struct rk_slice tenant, group; /* see api/contracts/selection.h and keys.h */
     struct rk_slice unique_key;    /* names a job of `topic`, instead of `id` */
     struct rk_slice after_revision;
 
@@ -343,6 +343,7 @@ struct rk_request {
     bool snooze;
     bool report_failures;
     bool report_duplicates;
+    bool finished;
 };
 
 /* The number of keys of a cache request, in any of its forms. */

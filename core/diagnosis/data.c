@@ -30,6 +30,7 @@ static const struct {
     [SCAN_DEAD_LETTERS] = {"dead_letters", "dead letters", SCAN_WARNINGS_MAX},
     [SCAN_BACKLOGS] = {"backlogs", "backlogs without consumers", SCAN_WARNINGS_MAX},
     [SCAN_WORKERS] = {"workers", "busy or hung workers", SCAN_WARNINGS_MAX},
+    [SCAN_LIMITS] = {"tenant_limits", "tenants at their limit", SCAN_WARNINGS_MAX},
     [SCAN_GROUPS] = {"groups", "blocked ordering groups", SCAN_WARNINGS_MAX},
     [SCAN_SCHEDULES] = {"schedules", "schedules", SCAN_WARNINGS_MAX},
     [SCAN_LOCKS] = {"locks", "lock waits", SCAN_WARNINGS_MAX},
@@ -363,6 +364,30 @@ static void report_dead(struct rk_scan *scan, struct rk_slice topic, uint64_t co
            count == 1 ? "" : "s");
 }
 
+static bool is_in_flight_limit(struct rk_slice limit)
+{
+    return rk_slice_is_equal(limit, RK_SLICE_LITERAL("in_flight_max")) ||
+           rk_slice_is_equal(limit, RK_SLICE_LITERAL("tenant_in_flight_max"));
+}
+
+static void report_limit(struct rk_scan *scan, const struct rk_topic_line *topic)
+{
+    static const char advice[] = "More workers do not help. If the wait is not intended, "
+                                 "raise the limit with rukun queue plan or configure.";
+    static const char in_flight_advice[] =
+        "More workers do not help. Check with rukun queue peek --state in_flight that its "
+        "jobs do not hang, or raise the limit with rukun queue plan or configure.";
+    char span[RK_FIGURE_TEXT_SIZE];
+    bool is_named = topic->limited_tenant.size != 0;
+    report(scan,
+           (struct finding){SCAN_LIMITS, (double)topic->limited_ms, false, "topic", topic->name,
+                            is_in_flight_limit(topic->limit) ? in_flight_advice : advice},
+           "in topic %.*s, the jobs %s%.*s wait for the limit %.*s; the oldest has waited for %s",
+           TEXT(topic->name), is_named ? "of tenant " : "without a tenant",
+           TEXT(topic->limited_tenant), TEXT(topic->limit),
+           rk_span_text(span, (double)topic->limited_ms));
+}
+
 static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
 {
     const struct rk_topic_stats *stats = &topic->stats;
@@ -377,12 +402,17 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
     if (holds_dead) dead += stats->ready + stats->delayed;
     if (dead > 0) report_dead(scan, topic->name, dead, holds_dead);
     if (stats->outbox > 0) look_up(scan, SCAN_OUTBOXES, topic);
+    bool is_limited = topic->limited_ms >= SCAN_STUCK_MS;
+    if (is_limited && !stats->paused) report_limit(scan, topic);
+    /* Hung workers can be what keeps a tenant at its limit of jobs in flight. */
+    struct rk_topic_line waiting = *topic;
+    if (is_in_flight_limit(topic->limit) && topic->limited_ms > topic->oldest_ms)
+        waiting.oldest_ms = topic->limited_ms;
     /* A consumer that is busy for long does not poll, but has a message in flight. */
-    if (topic->oldest_ms >= SCAN_STUCK_MS && !stats->paused && !is_dead_queue &&
-        !holds_dead)
-        look_up(scan, stats->in_flight == 0 ? SCAN_BACKLOGS : SCAN_WORKERS, topic);
+    if (waiting.oldest_ms >= SCAN_STUCK_MS && !stats->paused && !is_dead_queue && !holds_dead)
+        look_up(scan, stats->in_flight == 0 ? SCAN_BACKLOGS : SCAN_WORKERS, &waiting);
     /* A message that waits for its group cannot be delivered, so it has no age here. */
-    if (topic->oldest_ms < SCAN_STUCK_MS && stats->ready > 0 &&
+    if (topic->oldest_ms < SCAN_STUCK_MS && !is_limited && stats->ready > 0 &&
         stats->in_flight + stats->delayed > 0 && !stats->paused && options->heads != NULL)
         look_up(scan, SCAN_GROUPS, topic);
 }

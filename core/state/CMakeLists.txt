@@ -30,7 +30,8 @@ rk_library(rk_state
         queues/operations/queues_gone.c queues/operations/queues_publish.c
         queues/operations/queues_read.c queues/operations/queues_redrive.c
         queues/operations/queues_search.c queues/operations/queues_stats.c
-        queues/operations/selection.c queues/operations/unreceived.c
+        queues/operations/selection.c
+        queues/operations/blocked_groups.c queues/operations/unreceived.c
         queues/outbox/outbox_queue.c queues/outbox/outbox_reads.c queues/outbox/queues_routes.c
         queues/tenants/bucket.c queues/tenants/controls.c
         queues/tenants/flow.c queues/tenants/flow_read.c queues/tenants/flow_tenants.c

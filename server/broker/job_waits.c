@@ -211,8 +211,9 @@ static bool follow_holder(struct wait *wait, struct rk_slice text)
     struct rk_request *read = &wait->held.request;
     struct rk_delivery_id id = {0};
     wait->id = read->id = rk_arena_copy(&wait->held.arena, text);
-    read->unique_key = (struct rk_slice){NULL, 0};
+    read->unique_key = read->tenant = (struct rk_slice){NULL, 0};
     RK_UNSET(read, BY_KEY);
+    RK_UNSET(read, BY_TENANT);
     RK_SET(read, ID);
     leave(wait);
     if (rk_delivery_id_parse(&id, wait->id) != RK_OK || !join(wait, &id)) {

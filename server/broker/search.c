@@ -128,7 +128,7 @@ static bool payload_contains(struct rk_value value, const struct pattern *patter
     return is_found;
 }
 
-/* An ID, a tenant or a group matches only as a whole, or short texts would match by chance.
+/* An ID, a key, a tenant or a group matches only as a whole, or short texts would match by chance.
  */
 static bool matches(const struct rk_delivery_out *message, struct rk_slice text,
                     const struct pattern *pattern)
@@ -143,6 +143,7 @@ static bool matches(const struct rk_delivery_out *message, struct rk_slice text,
             return true;
     }
     return rk_slice_is_equal(message->message_id, text) ||
+           rk_slice_is_equal(message->unique_key, text) ||
            rk_slice_is_equal(message->tenant, text) ||
            rk_slice_is_equal(message->group, text) ||
            payload_contains(message->message, pattern);

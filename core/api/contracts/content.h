@@ -56,6 +56,7 @@ struct rk_content_message {
     bool has_topic_ttl; /* raising that TTL extends expires_at */
 };
 
+/* `key` is its stored name: see keys.h. */
 struct rk_content_window {
     struct rk_slice home; /* the topic of the message, which may be gone */
     uint64_t number;
@@ -84,6 +85,7 @@ struct rk_content_watermark {
 
 /* `key` is the name of the set. Its counts follow from its rows. */
 struct rk_content_jobset {
+    struct rk_slice tenant;
     uint64_t incarnation, fingerprint;
     uint64_t added, checksum, digest;
     uint64_t
@@ -114,7 +116,7 @@ struct rk_content_control {
 
 /* What was taken from the rate of the topic, or of the tenant `key`, which may be empty. */
 struct rk_content_bucket {
-    uint64_t used, at, period_ms, fill_ms; /* as in struct rk_bucket */
+    uint64_t used, at, period_ms, fill_ms, count, age_ms; /* as in struct rk_bucket */
     bool is_tenant;
 };
 

@@ -165,7 +165,10 @@ static inline struct rk_restart rk_restart_parse(struct rk_slice value)
 /* Replaces the hidden headers of a response's line with the values that they stand for. */
 static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery)
 {
-    if (rk_group_is_hidden(line->group)) line->group = RK_SLICE_EMPTY;
+    if (rk_group_is_hidden(line->group)) {
+        if (!is_delivery) line->unique_key = rk_hidden_group_key(line->group);
+        line->group = RK_SLICE_EMPTY;
+    }
     if (line->headers.count == 0) return;
     if (rk_slice_is_equal(line->headers.items[0].name, RK_HEADER_JOBSET)) {
         line->jobset = rk_jobset_tag_parse(line->headers.items[0].value).name;
@@ -177,7 +180,10 @@ static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery
     uint64_t earlier =
         rk_restart_parse(rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS)).attempts;
     if (earlier <= line->attempt) line->attempt -= (uint32_t)earlier;
-    if (!is_delivery) line->failed_at = rk_letter_parse(letter).failed_at;
+    if (is_delivery) return;
+    const struct rk_letter parsed = rk_letter_parse(letter);
+    line->failed_at = parsed.failed_at;
+    if (line->unique_key.size == 0) line->unique_key = parsed.unique_key;
 }
 
 /* The tag of a next step, or a zeroed one. */

@@ -22,6 +22,9 @@ enum {
     RK_GROUP_COUNTED_MAX = 1000, /* messages of a group in queue.groups */
 };
 
+/* With more pauses or controls than these, queue.groups examines every message. */
+enum { RK_INDEXED_PAUSES_MAX = 32, RK_INDEXED_CONTROLS_MAX = 1024 };
+
 /* The name of the control that the request selects. It is empty for the whole topic. */
 struct rk_slice rk_control_name(uint8_t out[RK_CONTROL_NAME_MAX],
                                 const struct rk_request *request);

@@ -30,7 +30,8 @@ struct rk_heap_node *rk_heap_top(const struct rk_heap *heap);         /* NULL wh
 struct rk_heap_node *rk_heap_pop(struct rk_heap *heap);               /* NULL when empty */
 void rk_heap_remove(struct rk_heap *heap, struct rk_heap_node *node); /* if it is in it */
 void rk_heap_update(struct rk_heap *heap, struct rk_heap_node *node); /* its key changed */
-/* Each member has one index below count, in no order that means anything. */
+/* Each member has one index below count. No member comes before its parent, which is at
+ * (index - 1) / 2. */
 static inline struct rk_heap_node *rk_heap_at(const struct rk_heap *heap, size_t index)
 {
     return RK_ARRAY_AT(&heap->nodes, struct rk_heap_node *, index);

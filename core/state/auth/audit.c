@@ -33,7 +33,7 @@ struct note {
     struct series *series;
     uint64_t at;
     uint32_t op;
-    struct rk_slice token, name, from; /* behind it */
+    struct rk_slice token, name, from, tenant, group; /* behind it */
     uint8_t text[];
 };
 
@@ -101,7 +101,7 @@ static struct rk_slice keep(uint8_t **room, struct rk_slice text)
 static enum rk_status note_enter(struct rk_machine *machine, const struct note *as,
                                  uint64_t id, struct note **out)
 {
-    size_t size = as->token.size + as->name.size + as->from.size;
+    size_t size = as->token.size + as->name.size + as->from.size + as->tenant.size + as->group.size;
     struct note *note = rk_calloc(1, sizeof(*note) + size);
     if (note == NULL) return RK_ENOMEM;
     uint8_t *room = note->text;
@@ -110,6 +110,8 @@ static enum rk_status note_enter(struct rk_machine *machine, const struct note *
     note->token = keep(&room, as->token);
     note->name = keep(&room, as->name);
     note->from = keep(&room, as->from);
+    note->tenant = keep(&room, as->tenant);
+    note->group = keep(&room, as->group);
     if (series_join(machine->tokens, note) != RK_OK) {
         rk_free(note);
         return RK_ENOMEM;
@@ -169,7 +171,7 @@ static enum rk_status apply_note(struct rk_machine *machine, struct rk_apply *ap
                             .op = (uint32_t)request->number,
                             .token = request->name,
                             .name = request->resource,
-                            .from = request->owner};
+                            .from = request->owner, .tenant = request->tenant, .group = request->group};
     struct note *note = note_to_drop(machine, as.op);
     if (note != NULL) {
         enum rk_status status = note_end(machine, note);
@@ -235,7 +237,7 @@ static enum rk_status query_list(struct rk_machine *machine,
                                  .token = note->token,
                                  .operation = name_of(note->op),
                                  .name = note->name,
-                                 .from = note->from};
+                                 .from = note->from, .tenant = note->tenant, .group = note->group};
     }
     return RK_OK;
 }
@@ -252,6 +254,9 @@ static void note_encode(const struct rk_machine *machine, const struct rk_object
     rk_buf_blob(out, note->token);
     rk_buf_blob(out, note->name);
     rk_buf_blob(out, note->from);
+    if (note->tenant.size == 0 && note->group.size == 0) return;
+    rk_buf_blob(out, note->tenant);
+    rk_buf_blob(out, note->group);
 }
 
 static enum rk_status note_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -262,6 +267,11 @@ static enum rk_status note_restore(struct rk_machine *machine, struct rk_reader 
     as.token = rk_read_blob(body);
     as.name = rk_read_blob(body);
     as.from = rk_read_blob(body);
+    if (rk_reader_left(body) != 0) { /* since machine version 26 */
+        as.tenant = rk_read_blob(body);
+        as.group = rk_read_blob(body);
+        if (as.tenant.size == 0 && as.group.size == 0) return RK_EPROTO;
+    }
     if (body->is_failed || machine->tokens->note_counts[pool_of(as.op)] == RK_NOTES_MAX)
         return RK_EPROTO;
     enum rk_status status = note_enter(machine, &as, id, &note);

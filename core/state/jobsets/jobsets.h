@@ -103,6 +103,7 @@ struct rk_jobset {
 
     /* Derived. */
     uint32_t topic_hash;
+    uint16_t tenant_size; /* its tenant follows the key */
     uint32_t total, counts[RK_ENDINGS];
     struct rk_set_keys *keys;   /* owned, or NULL */
     struct rk_set_page **pages; /* owned; the capacity is a power of two */
@@ -110,6 +111,11 @@ struct rk_jobset {
     struct rk_slice name;       /* in the key, after the topic and a separator */
     uint8_t key[];
 };
+
+static inline struct rk_slice rk_jobset_tenant(const struct rk_jobset *set)
+{
+    return rk_slice_of(set->key + set->name_node.name.size, set->tenant_size);
+}
 
 struct rk_jobsets {
     struct rk_names names; /* by rk_jobset_key */

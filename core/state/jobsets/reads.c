@@ -14,6 +14,7 @@ static struct rk_jobset_line line_of(const struct rk_machine *machine,
     return (struct rk_jobset_line){
         .topic = rk_jobset_topic_name(set),
         .name = set->name,
+        .tenant = rk_jobset_tenant(set),
         .state = rk_jobset_state_text((enum rk_jobset_state)set->state),
         .incarnation = set->incarnation,
         .total = set->is_shrunk ? set->shrunk_total : set->total,
@@ -92,7 +93,8 @@ static bool matches(const struct rk_jobset *set, const struct rk_request *reques
         !(request->set_state == RK_FILTER_FAILED && has_failed))
         return false;
     return request->search.size == 0 || contains(set->name, request->search) ||
-           contains(rk_jobset_topic_name(set), request->search);
+           contains(rk_jobset_topic_name(set), request->search) ||
+ rk_slice_is_equal(rk_jobset_tenant(set), request->search);
 }
 
 static enum rk_status list(struct rk_machine *machine, const struct rk_request *request,

@@ -45,7 +45,7 @@ static uint64_t next_incarnation(const struct rk_machine *machine, struct rk_sli
 }
 
 static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
-                             struct rk_apply *apply)
+                             struct rk_apply *apply, uint64_t fingerprint)
 {
     const struct rk_request *request = apply->request;
     uint8_t key[RK_JOBSET_KEY_MAX];
@@ -62,7 +62,8 @@ static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
         .name = request->topic,
         .key = request->name,
         .jobset = {.incarnation = next_incarnation(machine, request->topic),
-                   .fingerprint = rk_jobset_fingerprint(request),
+                   .fingerprint = fingerprint,
+ .tenant = request->tenant,
                    .ttl_ms = request->ttl_ms,
                    .keep_ms = request->keep_ms,
                    .created_at = apply->now,
@@ -86,8 +87,16 @@ static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *appl
 {
     const struct rk_request *request = apply->request;
     struct rk_jobset *set = rk_jobset_find_reopened(machine, request, apply->now);
-    uint64_t fingerprint = rk_jobset_fingerprint(request);
-    if (set != NULL && fingerprint != 0 && fingerprint != set->fingerprint)
+    uint64_t fingerprints[RK_FINGERPRINTS];
+    uint32_t first = machine->version >= RK_COMPOSITION_VERSION ? 0 : RK_FINGERPRINTS - 1;
+    rk_jobset_fingerprints(fingerprints, request);
+    if (set != NULL && request->tenant.size != 0 && set->tenant_size != 0 &&
+        !rk_slice_is_equal(request->tenant, rk_jobset_tenant(set)))
+        return rk_refuse(apply->reply, RK_ERROR(JOBSET_TENANT));
+    bool has_same_steps = set == NULL || fingerprints[0] == 0;
+    for (uint32_t i = first; !has_same_steps && i < RK_FINGERPRINTS; i++)
+        has_same_steps = fingerprints[i] == set->fingerprint;
+    if (!has_same_steps)
         return rk_refuse(apply->reply, RK_ERROR(JOBSET_STEPS));
     if (set == NULL) {
         if (!rk_jobset_topic_is_valid(request->topic))
@@ -95,7 +104,7 @@ static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *appl
         if (rk_jobset_refuses_fanout(machine, apply)) return RK_OK;
         if (rk_jobset_is_marked(machine, request->topic, request->name, apply->now))
             return rk_refuse(apply->reply, RK_ERROR(JOBSET_EVICTED));
-        enum rk_status status = create(&set, machine, apply);
+        enum rk_status status = create(&set, machine, apply, fingerprints[first]);
         if (status != RK_OK) return status;
         apply->reply->created = true;
     }

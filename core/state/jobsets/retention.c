@@ -53,7 +53,7 @@ static enum rk_shelf shelf_of(const struct rk_jobset *set)
  * are left out, because they are being freed. */
 static uint64_t shelved_bytes(const struct rk_jobset *set)
 {
-    uint64_t bytes = RK_SET_BYTES + set->name_node.name.size;
+    uint64_t bytes = RK_SET_BYTES + set->name_node.name.size + set->tenant_size;
     if (set->shelf == RK_SHELF_SHRUNK) return bytes;
     uint64_t page_count = (set->total + RK_SET_PAGE_ROWS - 1) / RK_SET_PAGE_ROWS;
     return bytes + page_count * RK_SET_PAGE_BYTES + (uint64_t)set->total * RK_ROW_BYTES +

@@ -10,7 +10,8 @@
 #include "state/kernel/snapshot.h"
 #include "state/outbox/outboxes.h"
 
-_Static_assert(sizeof(struct rk_jobset) <= RK_SET_BYTES, "logical bytes follow memory");
+_Static_assert(sizeof(struct rk_jobset) <= RK_SET_BYTES + RK_SET_BYTES / 8,
+               "logical bytes follow memory");
 
 static struct rk_tree_key tie_key(const struct rk_tree_node *node)
 {
@@ -74,7 +75,7 @@ uint32_t rk_jobset_step_bytes(size_t encoded_size, size_t key_size)
 void rk_jobset_recount(struct rk_machine *machine, struct rk_jobset *set)
 {
     size_t key_size = set->name_node.name.size,
-           bytes = RK_SET_BYTES + key_size + set->owners.size;
+           bytes = RK_SET_BYTES + key_size + set->tenant_size + set->owners.size;
     for (int step = 0; step < RK_JOBSET_STEPS; step++)
         bytes += rk_jobset_step_bytes(set->steps[step].size, key_size);
     rk_object_count(machine, &set->object, (uint32_t)bytes);
@@ -156,12 +157,13 @@ static enum rk_status step_copy(struct rk_slice *out, struct rk_slice encoded)
 static struct rk_jobset *set_new(const struct rk_content *content, struct rk_slice key)
 {
     const struct rk_content_jobset *from = &content->jobset;
-    struct rk_jobset *set = rk_malloc(sizeof(*set) + key.size);
+    struct rk_jobset *set = rk_malloc(sizeof(*set) + key.size + from->tenant.size);
     if (set == NULL) return NULL;
     *set = (struct rk_jobset){
         .name_node.name = {set->key, key.size},
         .name = {set->key + content->name.size + 1, content->key.size},
         .topic_hash = (uint32_t)rk_hash(content->name),
+        .tenant_size = (uint16_t)from->tenant.size,
         .incarnation = from->incarnation,
         .fingerprint = from->fingerprint,
         .added = (uint32_t)from->added,
@@ -177,6 +179,8 @@ static struct rk_jobset *set_new(const struct rk_content *content, struct rk_sli
         .state = from->state,
     };
     memcpy(set->key, key.data, key.size);
+    if (from->tenant.size != 0)
+        memcpy(set->key + key.size, from->tenant.data, from->tenant.size);
     return set;
 }
 
@@ -186,7 +190,8 @@ struct rk_content rk_jobset_content(const struct rk_jobset *set)
         .kind = RK_CONTENT_JOBSET,
         .name = rk_jobset_topic_name(set),
         .key = set->name,
-        .jobset = {.incarnation = set->incarnation,
+        .jobset = {.tenant = rk_jobset_tenant(set),
+ .incarnation = set->incarnation,
                    .fingerprint = set->fingerprint,
                    .added = set->added,
                    .checksum = set->checksum,
@@ -211,7 +216,7 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
     uint8_t bytes[RK_JOBSET_KEY_MAX];
     const struct rk_slice key = rk_jobset_key(bytes, content->name, content->key);
     if (!rk_jobset_topic_is_valid(content->name) || content->key.size == 0 ||
-        content->key.size > RK_NAME_MAX || content->jobset.state > RK_JOBSET_EXPIRED ||
+        content->key.size > RK_NAME_MAX || content->jobset.tenant.size > RK_NAME_MAX || content->jobset.state > RK_JOBSET_EXPIRED ||
         content->jobset.incarnation == 0 || content->jobset.added > RK_JOBSET_JOBS_MAX ||
         content->jobset.shrunk_total > RK_JOBSET_JOBS_MAX ||
         (content->jobset.is_shrunk && content->jobset.state != RK_JOBSET_COMPLETE) ||
@@ -241,7 +246,10 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
 /* --- the record */
 
 enum { FLAG_SHRUNK = 1, FLAG_RELEASED = 2, STATE_BITS = 2 };
-enum { ORIGIN_MARK = 0 }; /* in place of the time of a retention, which is never 0 */
+enum {
+    ORIGIN_MARK = 0, /* in place of the time of a retention, which is never 0 */
+    TENANT_MARK = 0, /* in place of an origin, likewise */
+};
 
 static uint8_t flags_of(const struct rk_jobset *set)
 {
@@ -257,7 +265,7 @@ static bool is_extended(const struct rk_jobset *set)
 {
     return set->steps[RK_ON_ABORT].size != 0 || flags_of(set) != 0 || set->digest != 0 ||
            set->shrunk_total != 0 || set->letters_from != 0 || set->retained_ms != 0 ||
-           set->origin != 0;
+           set->origin != 0 || set->tenant_size != 0;
 }
 
 static void set_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -281,6 +289,11 @@ static void set_encode(const struct rk_machine *machine, const struct rk_object 
     rk_buf_varint(out, set->digest);
     rk_buf_varint(out, set->shrunk_total);
     rk_buf_varint(out, set->letters_from);
+    if (set->tenant_size != 0) {
+        rk_buf_varint(out, ORIGIN_MARK);
+        rk_buf_varint(out, TENANT_MARK);
+        rk_buf_blob(out, rk_jobset_tenant(set));
+    }
     if (set->origin != 0) {
         rk_buf_varint(out, ORIGIN_MARK);
         rk_buf_varint(out, set->origin);
@@ -320,8 +333,11 @@ static enum rk_status set_restore(struct rk_machine *machine, struct rk_reader *
     bool is_retained = rk_reader_left(body) != 0;
     uint64_t retained_ms = is_retained ? rk_read_varint(body) : 0;
     uint32_t origin = 0;
-    if (is_retained && retained_ms == ORIGIN_MARK) {
-        if ((origin = rk_record_u32(body)) == 0) return RK_EPROTO;
+    while (is_retained && retained_ms == ORIGIN_MARK && origin == 0) {
+        origin = rk_record_u32(body);
+        if (origin == TENANT_MARK &&
+            (to->tenant.size != 0 || (to->tenant = rk_read_blob(body)).size == 0))
+            return RK_EPROTO;
         is_retained = rk_reader_left(body) != 0;
         retained_ms = is_retained ? rk_read_varint(body) : 0;
     }

@@ -64,7 +64,7 @@ static enum rk_status bucket_give(const struct rk_flow *flow,
         .name = rk_topic_name(flow->topic),
         .key = tenant != NULL ? tenant->node.key : RK_SLICE_EMPTY,
         .bucket = {bucket->used, bucket->at_ms, bucket->period_ms, bucket->fill_ms,
-                   tenant != NULL},
+                   bucket->count, bucket->age_ms, tenant != NULL},
     };
     return bucket->period_ms != 0 ? take(context, &content) : RK_OK;
 }
@@ -151,7 +151,7 @@ static enum rk_status window_give(const struct rk_machine *machine,
     const struct rk_content content = {
         .kind = RK_CONTENT_WINDOW,
         .name = rk_topic_name(topic),
-        .key = rk_dedup_key(dedup),
+        .key = rk_dedup_stored_name(dedup),
         .window = {.home = rk_topic_name(home),
                    .number = dedup->message & ~RK_FAN_OUT_BIT,
                    .expires_at = dedup->expires_at,

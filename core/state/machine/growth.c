@@ -85,6 +85,18 @@ static void add_copies(struct rk_growth *growth, const struct rk_machine *machin
     growth->spillable_bytes += copies * rk_publish_cost(message);
 }
 
+static uint64_t key_bytes(const struct rk_message_in *message, struct rk_slice key)
+{
+    return RK_DEDUP_BYTES + 16 + key.size + message->tenant.size;
+}
+
+/* A new job record with its topic and its tenant. */
+static uint64_t record_bytes(const struct rk_topic *topic)
+{
+    bool has_tenants = topic->flow != NULL && topic->flow->named_count != 0;
+    return RK_JOB_BYTES + topic->name_size + 16 + (has_tenants ? RK_NAME_MAX : 0);
+}
+
 static void add_message(struct rk_growth *growth, const struct rk_message_in *message)
 {
     uint64_t cost = rk_publish_cost(message);
@@ -94,9 +106,9 @@ static void add_message(struct rk_growth *growth, const struct rk_message_in *me
         growth->bytes += RK_TENANT_BYTES + RK_FLOW_BYTES + message->tenant.size;
     if (message->unique_scope == RK_UNIQUE_WINDOW)
         add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                   RK_DEDUP_BYTES + 16 + message->unique_key.size);
+                   key_bytes(message, message->unique_key));
     else if (message->unique_scope != RK_UNIQUE_NONE)
-        growth->bytes += RK_DEDUP_BYTES + 16 + message->unique_key.size;
+        growth->bytes += key_bytes(message, message->unique_key);
 }
 
 /* The rows and the headers of jobs that join a set. */
@@ -122,7 +134,7 @@ static void grow_by_opening(struct rk_growth *growth, const struct rk_machine *m
         return;
     }
     (void)use_topic(growth, machine, request->topic);
-    growth->bytes += RK_SET_BYTES + key_size +
+    growth->bytes += RK_SET_BYTES + key_size + request->tenant.size +
                      (uint64_t)(request->on_abort != NULL ? RK_JOBSET_STEPS : RK_ON_ABORT) *
                          rk_jobset_step_bytes(command->request.size, key_size);
 }
@@ -155,7 +167,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             continue;
         if (in->publish_id.size != 0)
             add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                       RK_DEDUP_BYTES + 16 + in->publish_id.size);
+                       key_bytes(in, in->publish_id));
         const struct rk_ref replaced = rk_debounce_target(machine, topic, in);
         if (replaced.run != NULL) growth->bytes += rk_ref_cost(replaced) + OBJECT_BYTES;
         if (is_fanout)
@@ -219,7 +231,7 @@ static void grow_by_consume(struct rk_growth *growth, const struct rk_machine *m
         growth->shared_bytes += growth->in_flight_bytes + count * RK_MESSAGE_BYTES;
     /* Job records are not checked against a share, because they can be evicted once their
      * delivery has ended. A visibility timeout of 0 adds an attempt to each. */
-    uint64_t jobs = count * (RK_JOB_BYTES + topic->name_size + 128 +
+    uint64_t jobs = count * (record_bytes(topic) + 112 +
                              2 * (request->consumer.size + RK_CLIENT_NAME_MAX));
     if (topic->settings.keep_ms != 0) growth->job_bytes = jobs;
     if (topic->settings.keep_ms != 0 || machine->queues->jobs.count != 0)
@@ -288,7 +300,7 @@ static void grow_sets(struct rk_growth *growth, const struct rk_machine *machine
         add_members(growth, in->jobset, 1);
         if (in->publish_id.size != 0)
             add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                       RK_DEDUP_BYTES + 16 + in->publish_id.size);
+                       key_bytes(in, in->publish_id));
         const struct rk_topic *topic = rk_topic_find(machine, in->topic);
         if (topic != NULL && growth->topic_bytes < topic->bytes)
             growth->topic_bytes = topic->bytes;
@@ -323,10 +335,10 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
     for (uint32_t i = 0; request->op == RK_OP_QUEUE_DELETE && i < ids->count; i++) {
         const struct rk_ref ref = find_message(machine, ids->items[i]);
         if (rk_ref_exists(ref) && rk_ref_topic(ref)->settings.keep_ms != 0)
-            growth->bytes += RK_JOB_BYTES + rk_ref_topic(ref)->name_size + 16;
+            growth->bytes += record_bytes(rk_ref_topic(ref));
     }
     if (request->unique_key.size != 0)
-        growth->bytes += 2 * (RK_JOB_BYTES + request->topic.size + 16);
+        growth->bytes += 2 * (RK_JOB_BYTES + request->topic.size + request->tenant.size + 32);
     bool is_progress = request->op == RK_OP_QUEUE_PROGRESS;
     if (is_progress) growth->bytes += ids->count * (RK_JOB_BYTES + RK_NAME_MAX + 32);
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
@@ -409,7 +421,7 @@ static void grow_by_removal(struct rk_growth *growth, const struct rk_machine *m
     growth->bytes += OBJECT_BYTES;
     if (topic != NULL && topic->settings.keep_ms != 0)
         growth->bytes += smaller(request->limit, topic->message_count) *
-                         (RK_JOB_BYTES + topic->name_size + 16);
+                         record_bytes(topic);
 }
 
 /* The tags that a given cache has are free. Without one, all count, because earlier

@@ -15,7 +15,7 @@
 
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
-_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 4,
+_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 3,
                "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_dedup) <= RK_DEDUP_BYTES, "logical bytes follow memory");
 
@@ -222,8 +222,9 @@ size_t rk_message_size(const struct rk_message_parts *parts)
     if (parts->is_shared) return sizeof(struct rk_message) + sizeof(parts->data.data);
     size_t size = sizeof(struct rk_message) + parts->data.size + parts->headers.size +
                   parts->group.size + parts->tenant.size + parts->source.size;
-    if (parts->source.size == 0) return size;
-    return size + _Alignof(struct rk_dead_letter) + sizeof(struct rk_dead_letter);
+    size_t links = rk_index_link_count(parts, RK_INDEXES);
+    if (links == 0) return size;
+    return size + _Alignof(struct rk_index_link) + links * sizeof(struct rk_index_link);
 }
 
 void rk_message_init(struct rk_message *message, const struct rk_message *fields,

@@ -122,7 +122,8 @@ struct rk_topic {
     struct rk_ready ready; /* of the messages without a tenant */
     struct rk_flow *flow;  /* NULL: no tenants and no limits on delivery; see flow.h */
     struct rk_controls *controls; /* owned; NULL: no plans or pauses; see controls.h */
-    struct rk_tree dead_letters;  /* struct rk_dead_letter, by order */
+    struct rk_tree dead_letters;  /* RK_INDEX_LETTERS */
+    struct rk_tree blocking;      /* RK_INDEX_BLOCKING */
     struct rk_list changed;       /* in rk_queues.changed while not in the totals */
     struct rk_rank by_size, by_traffic, by_spillable;
     uint8_t name[];
@@ -144,7 +145,7 @@ struct rk_dedup {
     uint64_t expires_at; /* 0: goes with its message */
     uint8_t scope;       /* enum rk_unique_scope */
     size_t key_size;
-    uint8_t key[]; /* u64 topic id, u8 whether it is a unique key, the key */
+    uint8_t key[]; /* u64 topic id, u8 whether it is a unique key, the stored name */
 };
 
 struct rk_message {          /* a blob: a snapshot may hold its data */
@@ -187,8 +188,18 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint8_t bytes[];    /* data, headers (encoded), group key, tenant, source */
 };
 
-/* Follows the bytes of a message that has a source, so other messages do not pay for it. */
-struct rk_dead_letter {
+/* The indexes that only some hot messages are in. Each is a tree of struct rk_index_link by
+ * order. */
+enum rk_message_index {
+    RK_INDEX_TENANT,   /* the messages of a named tenant, except purged ones */
+    RK_INDEX_BLOCKING, /* likewise those of visible groups that are delayed or in flight */
+    RK_INDEX_LETTERS,  /* the messages that have a source */
+    RK_INDEXES
+};
+
+/* Follows the bytes of a message, once for each index that it can be in. Other messages
+ * therefore do not pay for it. */
+struct rk_index_link {
     struct rk_tree_node node;
     struct rk_message *message;
 };
@@ -281,10 +292,17 @@ static inline bool rk_ready_has(const struct rk_message *message)
 /* Adds a message to the orders of its topic. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_order_insert(struct rk_message *message);
 void rk_order_remove(struct rk_message *message);
+/* The number of links that a message with these parts has for the indexes below `end`. */
+size_t rk_index_link_count(const struct rk_message_parts *parts, enum rk_message_index end);
+/* sign is that of rk_topic_count. */
+void rk_index_change(struct rk_tree *tree, struct rk_message *message,
+                     enum rk_message_index index, uint64_t sign);
+/* What identifies a stored group within its topic. */
+struct rk_digest rk_group_digest(struct rk_slice group, struct rk_slice tenant);
 /* These return the nearest message on that side of `order`, or NULL. */
 struct rk_message *rk_topic_hot_after(const struct rk_topic *topic, uint64_t order);
 struct rk_message *rk_topic_hot_before(const struct rk_topic *topic, uint64_t order);
-struct rk_message *rk_topic_dead_letter_after(const struct rk_topic *topic, uint64_t order);
+struct rk_message *rk_index_after(const struct rk_tree *tree, uint64_t order);
 struct rk_message *rk_group_hot_after(const struct rk_topic *topic, struct rk_digest digest,
                                       uint64_t order);
 
@@ -349,6 +367,12 @@ static inline struct rk_slice rk_message_source(const struct rk_message *message
 {
     return rk_slice_of(rk_message_tenant(message).data + message->tenant_size,
                        message->source_size);
+}
+/* Whether it belongs in RK_INDEX_BLOCKING. */
+static inline bool rk_message_may_block(const struct rk_message *message)
+{
+    return message->group_size != 0 && message->state != RK_MESSAGE_READY &&
+           !rk_group_is_hidden(rk_message_group(message));
 }
 /* The logical bytes of a message, and those that a published one would have. */
 uint32_t rk_message_cost(const struct rk_message *message);
@@ -490,20 +514,27 @@ RK_MUST_CHECK enum rk_status rk_message_set_header(struct rk_machine *machine,
                                                    struct rk_message *message,
                                                    struct rk_header header);
 
-/* --- queues_dedup.c */
+/* --- queues_dedup.c: api/contracts/keys.h has the rules */
 
 /* NULL: its topic is gone. */
 struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
                                 const struct rk_dedup *dedup);
+struct rk_slice rk_dedup_stored_name(const struct rk_dedup *dedup);
 struct rk_slice rk_dedup_key(const struct rk_dedup *dedup); /* as the client gave it */
 /* The number of the message for which the key is remembered (is_unique: a unique key, else
  * a publish id), or 0. A window that is over does not count, even while it is still there.
  */
 uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
-                       bool is_unique, struct rk_slice key, uint64_t now);
+                       bool is_unique, struct rk_key key, uint64_t now);
 /* The message of the topic that a unique key stands for, or none. */
 struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
-                              const struct rk_topic *topic, struct rk_slice key);
+                              const struct rk_topic *topic, struct rk_key key);
+/* rk_dedup_find for the `unique_key` and `tenant` of a request. `topic` may be NULL. */
+uint64_t rk_dedup_find_requested(const struct rk_machine *machine, const struct rk_topic *topic,
+                                 const struct rk_request *request, uint64_t now);
+/* Whether a miss of such a request is invalid, because it may have meant a tenant's job. */
+bool rk_request_lacks_tenant(const struct rk_machine *machine, const struct rk_topic *topic,
+                             const struct rk_request *request);
 /* Gives a thawed message its unique key back, given as in rk_dedup.key. RK_EPROTO,
  * RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_dedup_thaw(struct rk_machine *machine,
@@ -513,10 +544,10 @@ RK_MUST_CHECK enum rk_status rk_dedup_thaw(struct rk_machine *machine,
  * and ACKED live with `holder`. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status
 rk_dedup_remember(struct rk_machine *machine, struct rk_apply *apply,
-                  struct rk_topic *topic, enum rk_unique_scope scope, struct rk_slice key,
+                  struct rk_topic *topic, enum rk_unique_scope scope, struct rk_key key,
                   uint64_t message, struct rk_message *holder);
-/* Remembers a publish id or unique key for a window that ends at a given time, unless it is
- * known. RK_ENOMEM. */
+/* Remembers a stored name for a window that ends at a given time, unless it is known.
+ * RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_dedup_fill(struct rk_machine *machine,
                                            struct rk_topic *topic, bool is_unique,
                                            struct rk_slice key, uint64_t message,
@@ -533,7 +564,8 @@ RK_MUST_CHECK enum rk_status rk_windows_sweep(struct rk_machine *machine,
 /* --- queues_publish.c */
 
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply);
-/* Enters a message into the touched fields->topic. It keeps the given order, published_ms,
+/* Enters a message into the touched fields->topic. A debounced one comes with its hidden
+ * group. It keeps the given order, published_ms,
  * attempt, is_settled and unique. A `number` of 0 gives it a new one. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status
 rk_message_store(struct rk_message **out, struct rk_machine *machine,

@@ -2,17 +2,35 @@
 #include "base/assert.h"
 #include "state/queues/cold/cold.h"
 #include "state/kernel/relocate.h"
+#include "state/queues/tenants/flow.h"
 
-enum { KEY_HEAD = 9, KEY_MAX = KEY_HEAD + RK_NAME_MAX };
+enum { KEY_HEAD = 9, KEY_MAX = KEY_HEAD + RK_STORED_KEY_MAX };
 
+/* The rk_dedup.key for a stored name. */
 static struct rk_slice key_build(uint8_t out[KEY_MAX], uint64_t topic_id, bool is_unique,
-                                 struct rk_slice key)
+                                 struct rk_slice name)
 {
-    RK_ASSERT(key.size <= RK_NAME_MAX);
+    RK_ASSERT(name.size <= RK_STORED_KEY_MAX);
     rk_put_u64(out, topic_id);
     out[8] = is_unique;
-    if (key.size != 0) memcpy(out + KEY_HEAD, key.data, key.size);
-    return rk_slice_of(out, KEY_HEAD + key.size);
+    if (name.size != 0) memcpy(out + KEY_HEAD, name.data, name.size);
+    return rk_slice_of(out, KEY_HEAD + name.size);
+}
+
+/* The two forms of rk_dedup.key for a key. The shorter one is a prefix of the other. */
+struct forms {
+    struct rk_slice current, unscoped;
+    uint8_t bytes[KEY_MAX];
+};
+
+static void forms_init(struct forms *out, const struct rk_machine *machine,
+                       const struct rk_topic *topic, bool is_unique, struct rk_key key)
+{
+    RK_ASSERT(key.name.size <= RK_NAME_MAX && key.tenant.size <= RK_NAME_MAX);
+    out->current = out->unscoped =
+        key_build(out->bytes, topic->object.id, is_unique, key.name);
+    if (machine->version >= RK_COMPOSITION_VERSION && !rk_key_is_hidden(key.name))
+        out->current.size = KEY_HEAD + rk_key_join(out->bytes + KEY_HEAD, key).size;
 }
 
 static struct rk_dedup *find_hot(const struct rk_machine *machine, struct rk_slice key)
@@ -43,36 +61,89 @@ struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
     return (void *)rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key));
 }
 
-struct rk_slice rk_dedup_key(const struct rk_dedup *dedup)
+struct rk_slice rk_dedup_stored_name(const struct rk_dedup *dedup)
 {
     return rk_slice_of(dedup->key + KEY_HEAD, dedup->key_size - KEY_HEAD);
 }
 
-uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
-                       bool is_unique, struct rk_slice key, uint64_t now)
+struct rk_slice rk_dedup_key(const struct rk_dedup *dedup)
 {
-    uint8_t bytes[KEY_MAX];
-    struct rk_slice full = key_build(bytes, topic->object.id, is_unique, key);
-    const struct rk_dedup *dedup = find_hot(machine, full);
+    return rk_key_name(rk_dedup_stored_name(dedup));
+}
+
+struct found {
+    uint64_t number;      /* 0: the key is free */
+    struct rk_ref holder; /* none for a window */
+};
+
+static struct found find(const struct rk_machine *machine, const struct rk_topic *topic,
+                         struct rk_slice key, uint64_t now)
+{
+    const struct found none = {0};
+    const struct rk_dedup *dedup = find_hot(machine, key);
     if (dedup == NULL) {
-        const struct rk_ref cold = find_cold(machine, full);
-        return cold.run != NULL && !rk_ref_is_purged(cold) ? rk_ref_number(cold) : 0;
+        const struct rk_ref cold = find_cold(machine, key);
+        return cold.run != NULL && !rk_ref_is_purged(cold)
+                   ? (struct found){rk_ref_number(cold), cold}
+                   : none;
     }
     if (dedup->expires_at != 0 &&
         (now >= dedup->expires_at || dedup->object.id <= topic->dropped))
-        return 0;
-    const struct rk_message *holder = holder_of(machine, dedup);
-    return holder == NULL || !rk_message_is_purged(holder) ? dedup->message : 0;
+        return none;
+    struct rk_message *holder = holder_of(machine, dedup);
+    return holder == NULL || !rk_message_is_purged(holder)
+               ? (struct found){dedup->message, {.hot = holder}}
+               : none;
+}
+
+/* What a key that was stored without its tenant means for this tenant. */
+static struct found find_unscoped(const struct rk_machine *machine,
+                                  const struct rk_topic *topic, const struct forms *forms,
+                                  struct rk_slice tenant, uint64_t now)
+{
+    if (forms->unscoped.size == forms->current.size) return (struct found){0};
+    const struct found found = find(machine, topic, forms->unscoped, now);
+    return !rk_ref_exists(found.holder) || rk_ref_has_tenant(machine, found.holder, tenant)
+               ? found
+               : (struct found){0};
+}
+
+uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                       bool is_unique, struct rk_key key, uint64_t now)
+{
+    struct forms forms;
+    forms_init(&forms, machine, topic, is_unique, key);
+    uint64_t number = find(machine, topic, forms.current, now).number;
+    return number != 0 ? number
+                       : find_unscoped(machine, topic, &forms, key.tenant, now).number;
 }
 
 struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
-                              const struct rk_topic *topic, struct rk_slice key)
+                              const struct rk_topic *topic, struct rk_key key)
 {
-    const struct rk_delivery_id id = {
-        .slot = topic->slot,
-        .message = rk_dedup_find(machine, topic, true, key, machine->time_ms)};
-    const struct rk_ref ref = rk_message_find(machine, &id);
-    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : (struct rk_ref){0};
+    return rk_topic_message(machine, topic,
+                            rk_dedup_find(machine, topic, true, key, machine->time_ms));
+}
+
+uint64_t rk_dedup_find_requested(const struct rk_machine *machine, const struct rk_topic *topic,
+                                 const struct rk_request *request, uint64_t now)
+{
+    const struct rk_key key = {request->unique_key, request->tenant};
+    uint64_t number = topic != NULL ? rk_dedup_find(machine, topic, true, key, now) : 0;
+    if (number == 0 || machine->version < RK_COMPOSITION_VERSION) return number;
+    /* A window without a tenant can lead to the job of another one. */
+    const struct rk_ref ref = rk_topic_message(machine, topic, number);
+    bool is_foreign = rk_ref_exists(ref) && !rk_ref_is_purged(ref) &&
+                      !rk_ref_has_tenant(machine, ref, key.tenant);
+    return is_foreign ? 0 : number;
+}
+
+bool rk_request_lacks_tenant(const struct rk_machine *machine, const struct rk_topic *topic,
+                             const struct rk_request *request)
+{
+    return machine->version >= RK_COMPOSITION_VERSION && !RK_HAS(request, BY_TENANT) &&
+           request->tenant.size == 0 && topic != NULL && topic->flow != NULL &&
+           topic->flow->active_count != 0;
 }
 
 static enum rk_status dedup_remove(struct rk_machine *machine, struct rk_dedup *dedup)
@@ -122,17 +193,20 @@ static enum rk_status forget(struct rk_machine *machine, struct rk_slice key)
 
 enum rk_status rk_dedup_remember(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_topic *topic, enum rk_unique_scope scope,
-                                 struct rk_slice key, uint64_t message,
+                                 struct rk_key key, uint64_t message,
                                  struct rk_message *holder)
 {
     bool is_unique = scope != RK_UNIQUE_NONE;
     bool is_window = scope == RK_UNIQUE_NONE || scope == RK_UNIQUE_WINDOW;
     if (is_window && topic->settings.dedup_ms == 0) return RK_OK;
-    uint8_t bytes[KEY_MAX];
-    struct rk_slice full = key_build(bytes, topic->object.id, is_unique, key);
+    struct forms forms;
     struct rk_dedup *dedup = NULL;
-    enum rk_status status = forget(machine, full);
-    if (status == RK_OK) status = dedup_enter(machine, full, 0, &dedup);
+    forms_init(&forms, machine, topic, is_unique, key);
+    enum rk_status status = forget(machine, forms.current);
+    if (status == RK_OK && is_unique &&
+        rk_ref_exists(find_unscoped(machine, topic, &forms, key.tenant, machine->time_ms).holder))
+        status = forget(machine, forms.unscoped);
+    if (status == RK_OK) status = dedup_enter(machine, forms.current, 0, &dedup);
     if (status != RK_OK) return status;
     dedup->scope = (uint8_t)scope;
     dedup->message = message;

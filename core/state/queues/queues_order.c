@@ -1,9 +1,10 @@
-/* The hot messages of a topic in publish order: all, those of each group, and the dead
- * letters that arrived from other topics. */
+/* The hot messages of a topic in publish order: all, those of each group, and those of each
+ * enum rk_message_index. */
 #include "state/queues/queues.h"
 
 #include "base/alloc.h"
 #include "state/queues/relocate.h"
+#include "state/queues/tenants/flow.h"
 
 static struct rk_tree_key key_at(uint64_t order)
 {
@@ -25,17 +26,54 @@ static struct rk_tree_key group_key(const struct rk_tree_node *node)
     return key_at(RK_CONTAINER_CONST(node, struct rk_message, group_node)->order);
 }
 
-static struct rk_tree_key dead_letter_key(const struct rk_tree_node *node)
+static struct rk_tree_key link_key(const struct rk_tree_node *node)
 {
-    return key_at(RK_CONTAINER_CONST(node, struct rk_dead_letter, node)->message->order);
+    return key_at(RK_CONTAINER_CONST(node, struct rk_index_link, node)->message->order);
 }
 
-static struct rk_dead_letter *dead_letter_of(struct rk_message *message)
+size_t rk_index_link_count(const struct rk_message_parts *parts, enum rk_message_index end)
 {
-    const size_t align = _Alignof(struct rk_dead_letter);
-    size_t size = (size_t)(rk_message_source(message).data - (uint8_t *)message) +
-                  message->source_size;
-    return (void *)((uint8_t *)message + (size + align - 1) / align * align);
+    bool is_grouped = parts->group.size != 0 && !rk_group_is_hidden(parts->group);
+    return (size_t)(end > RK_INDEX_TENANT && parts->tenant.size != 0) +
+           (end > RK_INDEX_BLOCKING && is_grouped) +
+           (end > RK_INDEX_LETTERS && parts->source.size != 0);
+}
+
+static struct rk_index_link *link_of(struct rk_message *message, enum rk_message_index index)
+{
+    const size_t align = _Alignof(struct rk_index_link);
+    const struct rk_message_parts parts = {.group = rk_message_group(message),
+                                           .tenant = rk_message_tenant(message),
+                                           .source = rk_message_source(message)};
+    size_t size = (size_t)(parts.source.data - (uint8_t *)message) + parts.source.size;
+    struct rk_index_link *links =
+        (void *)((uint8_t *)message + (size + align - 1) / align * align);
+    return links + rk_index_link_count(&parts, index);
+}
+
+void rk_index_change(struct rk_tree *tree, struct rk_message *message,
+                     enum rk_message_index index, uint64_t sign)
+{
+    struct rk_index_link *link = link_of(message, index);
+    link->message = message;
+    if (sign == 1)
+        rk_tree_insert(tree, &link->node, link_key);
+    else
+        rk_tree_remove(tree, &link->node, link_key);
+}
+
+static void index_relink(struct rk_tree *tree, struct rk_message *to, struct rk_message *from,
+                         enum rk_message_index index)
+{
+    link_of(to, index)->message = to;
+    rk_relink_tree(tree, &link_of(to, index)->node, &link_of(from, index)->node, link_key);
+}
+
+struct rk_digest rk_group_digest(struct rk_slice group, struct rk_slice tenant)
+{
+    uint8_t joined[1 + RK_STORED_KEY_MAX];
+    if (group.data[0] != RK_GROUP_OF_TENANT) return rk_digest_of(group);
+    return rk_digest_of(rk_key_join(joined, (struct rk_key){group, tenant}));
 }
 
 static struct rk_order_group *group_find(const struct rk_topic *topic,
@@ -64,15 +102,13 @@ enum rk_status rk_order_insert(struct rk_message *message)
 {
     struct rk_topic *topic = message->topic;
     if (message->group_size != 0) {
-        message->group = group_ensure(topic, rk_digest_of(rk_message_group(message)));
+        message->group = group_ensure(
+ topic, rk_group_digest(rk_message_group(message), rk_message_tenant(message)));
         if (message->group == NULL) return RK_ENOMEM;
         rk_tree_insert(&message->group->messages, &message->group_node, group_key);
     }
-    if (message->source_size != 0) {
-        dead_letter_of(message)->message = message;
-        rk_tree_insert(&topic->dead_letters, &dead_letter_of(message)->node,
-                       dead_letter_key);
-    }
+    if (message->source_size != 0)
+        rk_index_change(&topic->dead_letters, message, RK_INDEX_LETTERS, 1);
     if (message->order > topic->highest_order) {
         topic->highest_order = message->order;
         rk_tree_append(&topic->messages, &topic->finger, &message->topic_node);
@@ -90,8 +126,7 @@ void rk_order_remove(struct rk_message *message)
     if (topic->finger == &message->topic_node) topic->finger = NULL;
     rk_tree_remove(&topic->messages, &message->topic_node, topic_key);
     if (message->source_size != 0)
-        rk_tree_remove(&topic->dead_letters, &dead_letter_of(message)->node,
-                       dead_letter_key);
+        rk_index_change(&topic->dead_letters, message, RK_INDEX_LETTERS, UINT64_MAX);
     if (group == NULL) return;
     message->group = NULL;
     rk_tree_remove(&group->messages, &message->group_node, group_key);
@@ -106,10 +141,13 @@ void rk_order_relink(struct rk_message *to, struct rk_message *from)
     rk_relink_tree(&to->topic->messages, &to->topic_node, &from->topic_node, topic_key);
     if (to->group != NULL)
         rk_relink_tree(&to->group->messages, &to->group_node, &from->group_node, group_key);
-    if (to->source_size == 0) return;
-    dead_letter_of(to)->message = to;
-    rk_relink_tree(&to->topic->dead_letters, &dead_letter_of(to)->node,
-                   &dead_letter_of(from)->node, dead_letter_key);
+    if (to->source_size != 0)
+        index_relink(&to->topic->dead_letters, to, from, RK_INDEX_LETTERS);
+    if (rk_message_may_block(to))
+        index_relink(&to->topic->blocking, to, from, RK_INDEX_BLOCKING);
+    if (to->tenant_size != 0)
+        index_relink(&rk_tenant_find(to->topic, rk_message_tenant(to))->messages, to, from,
+                     RK_INDEX_TENANT);
 }
 
 /* A group moves with its first message. */
@@ -139,11 +177,10 @@ struct rk_message *rk_topic_hot_before(const struct rk_topic *topic, uint64_t or
     return node != NULL ? RK_CONTAINER(node, struct rk_message, topic_node) : NULL;
 }
 
-struct rk_message *rk_topic_dead_letter_after(const struct rk_topic *topic, uint64_t order)
+struct rk_message *rk_index_after(const struct rk_tree *tree, uint64_t order)
 {
-    struct rk_tree_node *node =
-        rk_tree_seek(&topic->dead_letters, key_after(order), dead_letter_key);
-    return node != NULL ? RK_CONTAINER(node, struct rk_dead_letter, node)->message : NULL;
+    struct rk_tree_node *node = rk_tree_seek(tree, key_after(order), link_key);
+    return node != NULL ? RK_CONTAINER(node, struct rk_index_link, node)->message : NULL;
 }
 
 struct rk_message *rk_group_hot_after(const struct rk_topic *topic, struct rk_digest digest,

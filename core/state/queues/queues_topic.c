@@ -209,6 +209,8 @@ static void count(struct rk_message *message, struct rk_tenant *tenant, uint64_t
     rk_topic_count(topic, tenant, (enum rk_message_state)message->state, sign,
                    message->object.bytes);
     rk_outbox_count_retained(topic, (struct rk_ref){.hot = message}, sign);
+    if (rk_message_may_block(message))
+        rk_index_change(&topic->blocking, message, RK_INDEX_BLOCKING, sign);
     if (message->is_spillable) topic->spillable_bytes -= message->object.bytes;
     message->is_spillable = sign == 1 && can_spill(message);
     if (message->is_spillable) topic->spillable_bytes += message->object.bytes;
@@ -245,6 +247,8 @@ enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *ap
     if (topic->flow != NULL || message->tenant_size != 0) {
         status = rk_tenant_join(&tenant, machine, topic, rk_message_tenant(message));
         if (status != RK_OK) return status;
+        if (message->tenant_size != 0)
+            rk_index_change(&tenant->messages, message, RK_INDEX_TENANT, 1);
     }
     count(message, tenant, 1);
     if (is_poppable(message)) return ready_insert(apply, message, tenant);
@@ -313,8 +317,10 @@ static enum rk_status detach(struct rk_machine *machine, struct rk_apply *apply,
         rk_ready_remove(ready_of(message, tenant), message);
         count(message, tenant, UINT64_MAX);
         if (tenant != NULL) reschedule(apply, tenant, message->state);
-        if (message->tenant_size != 0 && rk_tenant_message_count(tenant) == 0)
-            tenant->flow->active_count--;
+        if (message->tenant_size != 0) {
+            rk_index_change(&tenant->messages, message, RK_INDEX_TENANT, UINT64_MAX);
+            tenant->flow->active_count -= rk_tenant_message_count(tenant) == 0;
+        }
     }
     enum rk_status status =
         has_group ? rk_group_unblock(machine, apply, message->topic, digest) : RK_OK;
@@ -392,6 +398,7 @@ void rk_topic_purge(struct rk_topic *topic)
 {
     topic->purged_order = topic->order;
     rk_ready_clear(&topic->ready);
+    topic->blocking.root = NULL;
     if (topic->flow != NULL) rk_flow_purge(topic->flow);
     topic->message_count = topic->bytes = topic->spillable_bytes = 0;
     topic->cold.count = topic->cold.bytes = 0;

@@ -85,6 +85,7 @@ void rk_flow_relocate(struct rk_relocation *move, struct rk_object *object)
     struct rk_flow *from = RK_CONTAINER(object, struct rk_flow, object);
     from->by_name.slots = rk_relocate_bytes(move, from->by_name.slots);
     heap_relocate(move, &from->returned);
+    heap_relocate(move, &from->by_size);
     if (from->by_name.count > RK_RELOCATE_REFERRERS_MAX) return;
     struct rk_flow *to = rk_relocate_object(move, object);
     if (to == NULL) return;
@@ -107,6 +108,7 @@ void rk_tenant_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->link, &from->link);
     rk_relink_list(&to->waiting_link, &from->waiting_link);
     rk_relink_heap(&to->flow->returned, &to->waiting_node, &from->waiting_node);
+    rk_relink_heap(&to->flow->by_size, &to->size_node, &from->size_node);
     ready_relink(&to->own_ready, &from->own_ready);
     if (from->ready == &from->own_ready) to->ready = &to->own_ready;
 }

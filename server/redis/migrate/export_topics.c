@@ -1,5 +1,6 @@
 /* Topics and their messages, in publish order. */
 #include "redis/migrate/export_internal.h"
+#include "api/contracts/keys.h"
 #include "redis/queues/queues_internal.h"
 
 #include <stdio.h>
@@ -189,7 +190,7 @@ static bool state_parse(struct rk_slice text, struct rk_content_message *out, ch
     out->failures = (uint32_t)numbers[6];
     out->unique_scope = (uint8_t)numbers[9];
     out->group = rk_slice_of(at, numbers[10]);
-    out->unique_key = rk_slice_of(at + numbers[10], numbers[11]);
+    out->unique_key = rk_key_name(rk_slice_of(at + numbers[10], numbers[11]));
     tail_parse(at + numbers[10] + numbers[11], end, out);
     return true;
 }

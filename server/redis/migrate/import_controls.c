@@ -28,5 +28,7 @@ enum rk_status rk_import_bucket(struct rk_import *import, const struct rk_conten
     rk_args_number(&args, RK_SAVED_BUCKET_AT, bucket->at);
     rk_args_number(&args, RK_SAVED_BUCKET_PERIOD_MS, bucket->period_ms);
     rk_args_number(&args, RK_SAVED_BUCKET_FILL_MS, bucket->fill_ms);
+    rk_args_number(&args, RK_SAVED_BUCKET_COUNT, bucket->count);
+    rk_args_number(&args, RK_SAVED_BUCKET_AGE_MS, bucket->age_ms);
     return rk_import_topic_run(import, &args, content->name);
 }

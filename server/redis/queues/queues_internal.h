@@ -241,6 +241,8 @@ void rk_topic_list_first(struct rk_ask *call);
 /* Sets the name, number and history of a topic that the script may have to create. */
 void rk_args_made(struct rk_args *args, const struct rk_ask *call,
                   const struct rk_store_topic *topic);
+/* The `unique_key` of a request: see RK_ADMIN_KEY. */
+void rk_args_key(struct rk_args *args, uint32_t at, const struct rk_request *request);
 
 /* --- queues_index.c */
 

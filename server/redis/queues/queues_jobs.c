@@ -16,6 +16,7 @@ static void job_read(const struct redisReply *reply, struct rk_job_out *out)
         .consumer = rk_answer_text(reply->element[RK_JOB_OUT_CONSUMER]),
         .taken_at = rk_answer_number(reply, RK_JOB_OUT_TAKEN),
         .ended_at = rk_answer_number(reply, RK_JOB_OUT_ENDED),
+        .tenant = rk_answer_text(reply->element[RK_JOB_OUT_TENANT]),
         .progress = rk_answer_value(reply->element[RK_JOB_OUT_PROGRESS]),
         .result = rk_answer_value(reply->element[RK_JOB_OUT_RESULT]),
     };
@@ -136,7 +137,7 @@ void rk_job_by_key_start(struct rk_ask *call)
 {
     struct rk_args args;
     rk_args_begin(&args, call, "job", RK_LOOKUP_END, 0);
-    rk_args_set(&args, RK_LOOKUP_KEY, call->request.unique_key);
+    rk_args_key(&args, RK_LOOKUP_KEY, &call->request);
     set_wait(&args, &call->request);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, answered);
 }
@@ -225,6 +226,7 @@ static bool finished_line_read(struct rk_job_out *out, const struct redisReply *
         .consumer = rk_answer_text_at(line, RK_ENDED_OUT_CONSUMER),
         .taken_at = rk_answer_number(line, RK_ENDED_OUT_TAKEN),
         .ended_at = rk_answer_number(line, RK_ENDED_OUT_AT),
+        .tenant = rk_answer_text_at(line, RK_ENDED_OUT_TENANT),
         .result = rk_answer_value(line->element[RK_ENDED_OUT_RESULT]),
     };
     return true;

@@ -141,6 +141,7 @@ enum rk_status rk_message_read(const struct rk_ask *call, const struct redisRepl
         .priority = (uint8_t)rk_answer_number(line, RK_LINE_PRIORITY),
         .group = rk_answer_text_at(line, RK_LINE_GROUP),
         .tenant = rk_answer_text_at(line, RK_LINE_TENANT),
+        .unique_key = rk_answer_text_at(line, RK_LINE_UNIQUE),
     };
     if (line->elements > RK_LINE_STATE) {
         out->state = state_text(rk_answer_text_at(line, RK_LINE_STATE), is_dead);
@@ -210,4 +211,8 @@ void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)
     uint64_t now_ms = rk_answer_number(reply, RK_REPLY_TIME_US) / 1000;
     uint64_t since_ms = rk_answer_number(reply, RK_INFO_SINCE);
     out->oldest_ms = since_ms != 0 && since_ms < now_ms ? now_ms - since_ms : 0;
+    since_ms = rk_answer_number(reply, RK_INFO_LIMITED_SINCE);
+    out->limited_ms = since_ms != 0 && since_ms < now_ms ? now_ms - since_ms : 0;
+    out->limited_tenant = rk_answer_text_at(reply, RK_INFO_LIMITED_TENANT);
+    out->limit = rk_answer_text_at(reply, RK_INFO_LIMIT);
 }

@@ -302,4 +302,10 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now);
 void rk_queues_waited(struct rk_ask *call);
 /* The call ends: its topic is let go. */
 void rk_queues_left(struct rk_ask *call);
+
+/* Whether nodes that know only RK_STORE_FORMAT_SERVED may be running. */
+static inline bool rk_store_has_old_nodes(const struct rk_store *store)
+{
+    return store->common_format < RK_STORE_FORMAT;
+}
 #endif

@@ -14,6 +14,7 @@ struct note {
     char token[RK_ACCESS_NAME_MAX + 1];
     char from[RK_ADDRESS_MAX];
     char name[RK_SUBJECT_MAX + 1];
+    char tenant[RK_SUBJECT_MAX + 1], group[RK_SUBJECT_MAX + 1];
     char trace[RK_TRACE_SIZE + 1];
 };
 
@@ -60,22 +61,29 @@ void rk_access_note(struct rk_access *access, const struct rk_call *call,
     if (note == NULL) return;
     note->call = call;
     rk_call_subject_put(note->name, access, subject_of(request));
+    rk_call_subject_put(note->tenant, access, request->tenant);
+    rk_call_subject_put(note->group, access, request->group);
     rk_call_trace_put(note->trace, call, request);
 }
 
 static void log_note(struct rk_access *access, const struct note *note,
                      enum rk_status status)
 {
-    const struct rk_log_field fields[] = {
+    enum { ALWAYS_COUNT = 5, FIELDS_MAX = ALWAYS_COUNT + 3 };
+    struct rk_log_field fields[FIELDS_MAX] = {
         RK_LOG_TEXT("operation", rk_right_name(note->op)),
         RK_LOG_TEXT("name", note->name),
         RK_LOG_TEXT("token", note->token),
         RK_LOG_TEXT("from", note->from),
         RK_LOG_TEXT("answer", status == RK_OK ? "ok" : rk_status_text(status)),
+        RK_LOG_TEXT("tenant", note->tenant),
+        RK_LOG_TEXT("group", note->group),
         RK_LOG_TEXT("traceparent", note->trace)};
-    size_t count = sizeof(fields) / sizeof(fields[0]);
-    rk_log_write(access->options.log, RK_LOG_INFO, "audit", fields,
-                 note->trace[0] != '\0' ? count : count - 1);
+    const char *const optional[] = {note->tenant, note->group, note->trace};
+    size_t count = ALWAYS_COUNT;
+    for (size_t i = ALWAYS_COUNT; i < FIELDS_MAX; i++)
+        if (optional[i - ALWAYS_COUNT][0] != '\0') fields[count++] = fields[i];
+    rk_log_write(access->options.log, RK_LOG_INFO, "audit", fields, count);
 }
 
 void rk_access_note_right(struct rk_access *access, const struct rk_login *login,
@@ -121,6 +129,11 @@ bool rk_access_notes_run(struct rk_access *access)
         set_text(&request, &request.name, RK_FIELD_NAME, note->token);
         set_text(&request, &request.resource, RK_FIELD_RESOURCE, note->name);
         set_text(&request, &request.owner, RK_FIELD_OWNER, note->from);
+        const struct rk_machine *machine = rk_host_machine(access->options.host, 0);
+        if (machine != NULL && rk_machine_version(machine) >= RK_COMPOSITION_VERSION) {
+            set_text(&request, &request.tenant, RK_FIELD_BY_TENANT, note->tenant);
+            set_text(&request, &request.group, RK_FIELD_BY_GROUP, note->group);
+        }
         rk_reactor_touch(access->options.reactor);
         rk_host_note(access->options.host, &request);
         note_free(note);

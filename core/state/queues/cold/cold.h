@@ -13,6 +13,7 @@
 enum {
     RK_RUN_SLOTS_MAX = 4096,
     RK_LANE_REQUEUED = 128,  /* added to the priority in the record of such a lane */
+    RK_LANE_DEBOUNCED = 64,  /* likewise */
     RK_RUN_HAS_TIES = 2,     /* added to its flag for unique keys in the record of a run */
     RK_RUN_BLOCK_SLOTS = 64, /* see rk_run.due_floors */
     RK_THAW_BYTES_MAX = 32 << 20,   /* logical bytes that one entry thaws by request */
@@ -57,8 +58,8 @@ struct rk_column {
     uint8_t width;
 };
 
-/* The slots of a run with the same tenant and priority, or one slot with a requeue order.
- */
+/* The slots of a run with the same tenant, priority and is_debounced, or one slot with a
+ * requeue order. */
 struct rk_lane {
     struct rk_tree_node node; /* in rk_ready.cold while count is not 0 */
     struct rk_run *run;
@@ -66,6 +67,7 @@ struct rk_lane {
     uint64_t requeue_order; /* see struct rk_message */
     uint16_t first, count;  /* of its poppable slots */
     uint8_t priority;
+    bool is_debounced; /* their groups are hidden; never set before machine version 26 */
 };
 
 /* The group or the unique key of a slot. */
@@ -279,6 +281,19 @@ static inline bool rk_ref_is_purged(struct rk_ref ref)
 /* The message with that ID, which may be purged. The history is not checked. */
 struct rk_ref rk_message_find(const struct rk_machine *machine,
                               const struct rk_delivery_id *id);
+/* The same for a message of this topic. */
+struct rk_ref rk_topic_message(const struct rk_machine *machine, const struct rk_topic *topic,
+                               uint64_t number);
+/* What the index of a run can tell about a message. */
+struct rk_cold_filter {
+    uint8_t flags;        /* it has all of these */
+    bool skips_debounced; /* see rk_lane.is_debounced */
+    uint64_t tenant_id;   /* 0: any tenant */
+};
+/* The first cold message that passes the filter, with an order above `after` and up to
+ * `last`. */
+struct rk_ref rk_cold_search(const struct rk_topic *topic, struct rk_cold_filter filter,
+                             uint64_t after, uint64_t last);
 /* The next message, or none at the end. */
 struct rk_ref rk_walk_next(struct rk_walk *walk);
 /* Advances to the last slot of the current run before another run takes over. That slot may
@@ -296,6 +311,7 @@ struct rk_tree_key rk_cold_unique_key(const struct rk_tree_node *node);
 
 /* Of a message that is not purged. NULL: its topic has no flow. */
 struct rk_tenant *rk_ref_tenant(const struct rk_machine *machine, struct rk_ref ref);
+struct rk_slice rk_ref_tenant_name(const struct rk_machine *machine, struct rk_ref ref);
 bool rk_ref_has_tenant(const struct rk_machine *machine, struct rk_ref ref,
                        struct rk_slice name);
 /* Counts and schedules the messages of a new or restored run. RK_EPROTO: a tenant is

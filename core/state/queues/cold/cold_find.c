@@ -44,6 +44,14 @@ struct rk_ref rk_message_find(const struct rk_machine *machine,
     return NONE;
 }
 
+struct rk_ref rk_topic_message(const struct rk_machine *machine, const struct rk_topic *topic,
+                               uint64_t number)
+{
+    const struct rk_delivery_id id = {.slot = topic->slot, .message = number};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : NONE;
+}
+
 /* --- in publish order */
 
 /* The first slot from `slot` on that belongs to the walk, or run->count. */
@@ -76,7 +84,7 @@ static void walk_seek(struct rk_walk *walk)
     walk->at = NONE;
     if (!walk->skips_hot)
         walk->at.hot = is_all ? rk_topic_hot_after(topic, walk->order)
-                              : rk_topic_dead_letter_after(topic, walk->order);
+                              : rk_index_after(&topic->dead_letters, walk->order);
     uint64_t best = walk->at.hot != NULL ? walk->at.hot->order : UINT64_MAX;
     struct rk_span_search search = {&topic->cold.runs, walk->scope, walk->order + 1,
                                     UINT64_MAX};
@@ -116,6 +124,42 @@ void rk_walk_skip_stretch(struct rk_walk *walk)
 {
     walk->at.slot = slot_after(walk->at.run, walk->until) - 1;
     walk->order = rk_ref_order(walk->at);
+}
+
+/* --- by filter */
+
+static bool lane_passes(const struct rk_lane *lane, struct rk_cold_filter filter)
+{
+    return (filter.tenant_id == 0 || lane->tenant_id == filter.tenant_id) &&
+           !(filter.skips_debounced && lane->is_debounced);
+}
+
+static bool any_lane_passes(const struct rk_run *run, struct rk_cold_filter filter)
+{
+    for (uint32_t i = 0; i < run->lane_count; i++)
+        if (lane_passes(&run->lanes[i], filter)) return true;
+    return false;
+}
+
+struct rk_ref rk_cold_search(const struct rk_topic *topic, struct rk_cold_filter filter,
+                             uint64_t after, uint64_t last)
+{
+    struct rk_ref found = NONE;
+    struct rk_span_search search = {&topic->cold.runs, RK_WALK_ALL, after + 1, last};
+    for (struct rk_span *span = NULL; (span = rk_span_next(&search, span)) != NULL;) {
+        struct rk_run *run = RK_CONTAINER(span, struct rk_run, by_order);
+        if ((filter.flags & RK_SLOT_GROUP) != 0 && run->groups == NULL) continue;
+        struct rk_ref at = {NULL, run, slot_after(run, after)};
+        uint32_t end = slot_after(run, search.high);
+        if (end - at.slot > run->lane_count && !any_lane_passes(run, filter)) continue;
+        while (at.slot < end && ((run->flags[at.slot] & filter.flags) != filter.flags ||
+                                 !lane_passes(rk_slot_lane(at), filter)))
+            at.slot++;
+        if (at.slot == end) continue;
+        found = at;
+        search.high = rk_ref_order(at);
+    }
+    return found;
 }
 
 /* --- by key */

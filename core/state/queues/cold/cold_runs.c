@@ -29,7 +29,8 @@ static void digests_encode(struct rk_buf *out, const struct rk_run *run,
 void rk_lane_encode(struct rk_buf *out, const struct rk_lane *lane)
 {
     rk_buf_varint(out, lane->tenant_id);
-    rk_buf_u8(out, lane->priority | (lane->requeue_order != 0 ? RK_LANE_REQUEUED : 0));
+    rk_buf_u8(out, lane->priority | (lane->requeue_order != 0 ? RK_LANE_REQUEUED : 0) |
+ (lane->is_debounced ? RK_LANE_DEBOUNCED : 0));
     if (lane->requeue_order != 0) rk_buf_varint(out, lane->requeue_order);
 }
 
@@ -145,6 +146,8 @@ static bool arrays_decode(struct rk_run *run, struct rk_reader *body)
                                              lane->requeue_order != RK_ORDER_SNOOZED))
                 return false;
         }
+        lane->is_debounced = lane->priority >= RK_LANE_DEBOUNCED;
+        if (lane->is_debounced) lane->priority -= RK_LANE_DEBOUNCED;
         if (lane->priority >= RK_PRIORITY_COUNT) return false;
     }
     struct rk_slice bytes = rk_read_bytes(body, run->count + column_bytes(run));

@@ -26,12 +26,17 @@ struct rk_tenant *rk_ref_tenant(const struct rk_machine *machine, struct rk_ref 
                            : tenant_of(machine, rk_slot_lane(ref));
 }
 
+struct rk_slice rk_ref_tenant_name(const struct rk_machine *machine, struct rk_ref ref)
+{
+    if (ref.hot != NULL) return rk_message_tenant(ref.hot);
+    const struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
+    return tenant != NULL ? tenant->node.key : RK_SLICE_EMPTY;
+}
+
 bool rk_ref_has_tenant(const struct rk_machine *machine, struct rk_ref ref,
                        struct rk_slice name)
 {
-    if (ref.hot != NULL) return rk_slice_is_equal(rk_message_tenant(ref.hot), name);
-    const struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
-    return tenant != NULL ? rk_slice_is_equal(tenant->node.key, name) : name.size == 0;
+    return rk_slice_is_equal(rk_ref_tenant_name(machine, ref), name);
 }
 
 static struct rk_ready *ready_of(struct rk_ref ref, struct rk_tenant *tenant)
@@ -46,6 +51,7 @@ static void count(struct rk_ref ref, struct rk_tenant *tenant, uint64_t sign)
     uint64_t cost = rk_run_cost(ref.run, ref.slot);
     rk_topic_count(topic, tenant, rk_ref_state(ref), sign, cost);
     rk_outbox_count_retained(topic, ref, sign);
+    if (rk_slot_lane(ref)->tenant_id != 0 && tenant != NULL) tenant->cold_count += sign;
     topic->cold.count += sign;
     topic->cold.bytes += sign * cost;
 }

@@ -162,15 +162,17 @@ struct draft {
     struct numbered_slot by_id[RK_RUN_SLOTS_MAX];
 };
 
-static uint64_t lane_for(struct draft *draft, const struct rk_message *message)
+static uint64_t lane_for(const struct rk_machine *machine, struct draft *draft, const struct rk_message *message)
 {
     uint64_t tenant_id =
         message->tenant_size != 0
             ? rk_tenant_find(message->topic, rk_message_tenant(message))->object.id
             : 0;
+    bool is_debounced = machine->version >= RK_COMPOSITION_VERSION &&
+                        rk_group_is_hidden(rk_message_group(message));
     const struct rk_lane wanted = {.tenant_id = tenant_id,
                                    .requeue_order = message->requeue_order,
-                                   .priority = message->priority};
+                                   .priority = message->priority, .is_debounced = is_debounced};
     if (wanted.requeue_order != 0) {
         draft->lanes[draft->lane_count] = wanted;
         return draft->lane_count++;
@@ -179,7 +181,8 @@ static uint64_t lane_for(struct draft *draft, const struct rk_message *message)
     uint32_t at = (uint32_t)(rk_hash_mix(tenant_id, message->priority) % size);
     for (; draft->lane_table[at] != 0; at = (at + 1) % size) {
         const struct rk_lane *lane = &draft->lanes[draft->lane_table[at] - 1];
-        if (lane->tenant_id == tenant_id && lane->priority == message->priority)
+        if (lane->tenant_id == tenant_id && lane->priority == message->priority &&
+ lane->is_debounced == is_debounced)
             return draft->lane_table[at] - 1u;
     }
     draft->lanes[draft->lane_count++] = wanted;
@@ -224,7 +227,7 @@ static void row_fill(const struct rk_machine *machine, struct draft *draft, uint
                                      : expires_at >= ready_at
                                          ? 2 * (expires_at - ready_at) + 1
                                          : 2 * (ready_at - expires_at);
-    row->values[RK_COLUMN_LANE] = lane_for(draft, message);
+    row->values[RK_COLUMN_LANE] = lane_for(machine, draft, message);
     const struct rk_tie tie =
         message->headers_size != 0 ? rk_message_tie(machine, message) : (struct rk_tie){0};
     row->values[RK_COLUMN_TIE] = tie_for(draft, tie);

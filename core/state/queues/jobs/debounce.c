@@ -7,36 +7,63 @@
 
 static const struct rk_ref NONE;
 
-static struct rk_slice key_of(const struct rk_message *message)
+static struct rk_key key_of(const struct rk_message *message)
 {
-    const struct rk_slice group = rk_message_group(message);
-    return rk_slice_of(group.data + 1, group.size - 1);
+    return (struct rk_key){rk_hidden_group_key(rk_message_group(message)),
+                           rk_message_tenant(message)};
 }
 
-static struct rk_digest digest_of(struct rk_slice key)
+static struct rk_digest digest_of(struct rk_key key, enum rk_group_mark mark)
 {
     uint8_t group[RK_GROUP_MAX];
-    return rk_digest_of(rk_hidden_group(group, key));
+    return rk_group_digest(rk_hidden_group(group, mark, key.name), key.tenant);
 }
 
-/* A dead letter keeps its hidden group, but is no debounced job of the topic it is in. */
-static bool is_debounced(struct rk_ref ref, struct rk_digest digest)
+static bool is_in_group(struct rk_ref ref, struct rk_digest digest)
 {
     return rk_ref_exists(ref) && rk_ref_group(ref) != NULL &&
-           rk_digest_is_equal(*rk_ref_group(ref), digest) && !rk_ref_has_source(ref) &&
-           !rk_ref_is_purged(ref);
+           rk_digest_is_equal(*rk_ref_group(ref), digest);
 }
 
-/* The holder of the key, if it is a debounced job of that tenant. */
+/* Whether it is a debounced job with this key and tenant. A dead letter keeps its hidden
+ * group, but is no debounced job of the topic it is in. */
+static bool is_debounced(const struct rk_machine *machine, struct rk_ref ref,
+                         struct rk_key key)
+{
+    if (!rk_ref_exists(ref) || rk_ref_has_source(ref) || rk_ref_is_purged(ref) ||
+        !rk_ref_has_tenant(machine, ref, key.tenant))
+        return false;
+    return (key.tenant.size != 0 && is_in_group(ref, digest_of(key, RK_GROUP_OF_TENANT))) ||
+           is_in_group(ref, digest_of(key, RK_GROUP_OF_TOPIC));
+}
+
+/* The holder of the key, if it is a debounced job. */
 static struct rk_ref holder_of(const struct rk_machine *machine,
-                               const struct rk_topic *topic, struct rk_slice key,
-                               struct rk_slice tenant)
+                               const struct rk_topic *topic, struct rk_key key)
 {
     const struct rk_ref holder = rk_dedup_holder(machine, topic, key);
-    return rk_ref_exists(holder) && is_debounced(holder, digest_of(key)) &&
-                   rk_ref_has_tenant(machine, holder, tenant)
-               ? holder
-               : NONE;
+    return is_debounced(machine, holder, key) ? holder : NONE;
+}
+
+static bool has_job_in_topic_group(const struct rk_machine *machine,
+                                   const struct rk_topic *topic, struct rk_key key)
+{
+    const struct rk_digest digest = digest_of(key, RK_GROUP_OF_TOPIC);
+    struct rk_ref ref = rk_group_next(topic, digest, topic->purged_order);
+    for (int i = 0; i < RK_GROUP_SEARCHED_MAX; i++) {
+        if (!rk_ref_exists(ref)) return false;
+        if (rk_ref_has_tenant(machine, ref, key.tenant)) return true;
+        ref = rk_group_next(topic, digest, rk_ref_order(ref));
+    }
+    return is_in_group(holder_of(machine, topic, key), digest);
+}
+
+struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX], const struct rk_machine *machine,
+                                  const struct rk_topic *topic, struct rk_key key)
+{
+    bool is_own = machine->version >= RK_COMPOSITION_VERSION && key.tenant.size != 0 &&
+                  !has_job_in_topic_group(machine, topic, key);
+    return rk_hidden_group(out, is_own ? RK_GROUP_OF_TENANT : RK_GROUP_OF_TOPIC, key.name);
 }
 
 struct rk_ref rk_debounce_target(const struct rk_machine *machine,
@@ -44,7 +71,8 @@ struct rk_ref rk_debounce_target(const struct rk_machine *machine,
                                  const struct rk_message_in *in)
 {
     if (!in->replaces || topic == NULL || rk_machine_has_diverged(machine)) return NONE;
-    const struct rk_ref holder = holder_of(machine, topic, in->unique_key, in->tenant);
+    const struct rk_ref holder =
+        holder_of(machine, topic, (struct rk_key){in->unique_key, in->tenant});
     return rk_ref_exists(holder) && rk_ref_state(holder) != RK_MESSAGE_IN_FLIGHT ? holder
                                                                                  : NONE;
 }
@@ -53,20 +81,19 @@ struct rk_ref rk_debounce_successor(const struct rk_machine *machine,
                                     const struct rk_message *message)
 {
     if (message->source_size != 0 || message->topic->is_dead) return NONE;
-    const struct rk_ref holder =
-        holder_of(machine, message->topic, key_of(message), rk_message_tenant(message));
+    const struct rk_ref holder = holder_of(machine, message->topic, key_of(message));
     return holder.hot != message ? holder : NONE;
 }
 
 struct rk_ref rk_debounce_predecessor(const struct rk_machine *machine,
-                                      struct rk_ref holder, struct rk_slice key)
+                                      struct rk_ref holder, struct rk_slice name)
 {
     const struct rk_topic *topic = rk_ref_topic(holder);
-    const struct rk_digest digest = digest_of(key);
-    const struct rk_ref first = rk_group_next(topic, digest, topic->purged_order);
-    return is_debounced(holder, digest) && is_debounced(first, digest) &&
-                   rk_ref_order(first) < rk_ref_order(holder) &&
-                   rk_ref_tenant(machine, first) == rk_ref_tenant(machine, holder)
+    const struct rk_key key = {name, rk_ref_tenant_name(machine, holder)};
+    if (!is_debounced(machine, holder, key)) return NONE;
+    const struct rk_ref first =
+        rk_group_next(topic, *rk_ref_group(holder), topic->purged_order);
+    return rk_ref_order(first) < rk_ref_order(holder) && is_debounced(machine, first, key)
                ? first
                : NONE;
 }
@@ -78,7 +105,7 @@ enum rk_status rk_debounce_return(struct rk_machine *machine, struct rk_apply *a
     if (!rk_group_is_hidden(rk_message_group(message)) || message->source_size != 0 ||
         message->unique != NULL)
         return RK_OK;
-    const struct rk_slice key = key_of(message);
+    const struct rk_key key = key_of(message);
     const struct rk_ref other = rk_debounce_successor(machine, message);
     if (rk_ref_exists(other) && rk_ref_number(other) > message->object.id)
         return rk_message_remove(machine, apply, message);
@@ -117,6 +144,9 @@ enum rk_status rk_debounce_replace(struct rk_machine *machine, struct rk_apply *
                                    struct rk_message *old, const struct rk_message_in *in)
 {
     struct rk_message_in next = *in;
+    uint8_t group[RK_GROUP_MAX];
+    next.group = rk_slice_of(memcpy(group, rk_message_group(old).data, old->group_size),
+                             old->group_size);
     struct rk_message fields = {.topic = old->topic,
                                 .unique = old->unique,
                                 .order = old->order,
@@ -149,6 +179,7 @@ enum rk_status rk_debounce_replace(struct rk_machine *machine, struct rk_apply *
     status =
         rk_message_store(&message, machine, apply, &fields, &next, RK_SLICE_EMPTY, number);
     rk_topic_count(topic, tenant, RK_MESSAGE_DELAYED, UINT64_MAX, 0);
+    if (tenant != NULL) rk_tenant_rank(tenant);
     rk_job_announce(apply, topic, number);
     return status;
 }

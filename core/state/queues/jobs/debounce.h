@@ -7,6 +7,9 @@
 
 #include "state/queues/jobs/jobs.h"
 
+/* The hidden group for a new job with this key. */
+struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX], const struct rk_machine *machine,
+                                  const struct rk_topic *topic, struct rk_key key);
 /* The job that a message replaces in the topic, or none. */
 struct rk_ref rk_debounce_target(const struct rk_machine *machine,
                                  const struct rk_topic *topic,
@@ -18,7 +21,7 @@ RK_MUST_CHECK enum rk_status rk_debounce_replace(struct rk_machine *machine,
                                                  const struct rk_message_in *in);
 /* The job that the holder of a key has superseded and waits for, or none. */
 struct rk_ref rk_debounce_predecessor(const struct rk_machine *machine,
-                                      struct rk_ref holder, struct rk_slice key);
+                                      struct rk_ref holder, struct rk_slice name);
 /* A former dead letter has arrived in its topic. This can free it. */
 RK_MUST_CHECK enum rk_status rk_debounce_return(struct rk_machine *machine,
                                                 struct rk_apply *apply,

@@ -8,14 +8,16 @@
 #include "state/queues/relocate.h"
 #include "state/record_sizes.h"
 
-enum { STORED_PINNED = 128 }; /* added to the state in a record */
+enum { STORED_PINNED = 128, STORED_TENANT = 64 }; /* added to the state in a record */
 
 static void job_encode(const struct rk_machine *machine, const struct rk_object *object,
                        struct rk_buf *out)
 {
     const struct rk_job *job = (const void *)object;
+    const struct rk_slice tenant = rk_job_text(job, RK_JOB_TENANT);
     rk_buf_varint(out, job->number);
-    rk_buf_u8(out, job->state | (job->is_pinned ? STORED_PINNED : 0));
+    rk_buf_u8(out, job->state | (job->is_pinned ? STORED_PINNED : 0) |
+                       (tenant.size != 0 ? STORED_TENANT : 0));
     rk_buf_varint(out, job->keep_ms);
     rk_buf_varint(out, job->published_ms);
     rk_buf_varint(out, job->taken_ms);
@@ -26,6 +28,7 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
         rk_buf_blob(out, rk_job_text(job, (enum rk_job_text)i));
     rk_record_value(machine, out, rk_job_text(job, RK_JOB_RESULT),
                     job->texts[RK_JOB_RESULT]);
+    if (tenant.size != 0) rk_buf_blob(out, tenant);
     if (rk_job_has_route(job)) rk_buf_blob(out, rk_job_text(job, RK_JOB_ROUTE));
     if (job->incarnation == 0 && job->released_ms == 0) return;
     rk_buf_varint(out, job->incarnation);
@@ -61,7 +64,7 @@ size_t rk_record_unshared_size(struct rk_recent_results *recent, struct rk_slice
 static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
                                    enum rk_job_text which, struct rk_slice text)
 {
-    if (which < RK_JOB_PROGRESS || which == RK_JOB_ROUTE || text.size < RK_SHARED_VALUE_MIN)
+    if (which < RK_JOB_PROGRESS || which > RK_JOB_RESULT || text.size < RK_SHARED_VALUE_MIN)
         return rk_job_text_set(machine, job, which, text);
     uint8_t *blob = rk_shared_value(&machine->restored_values, text);
     if (blob == NULL) return RK_ENOMEM;
@@ -83,6 +86,10 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     fields.failures = rk_record_u32(body);
     for (int i = 0; i < RK_JOB_ROUTE; i++)
         texts[i] = rk_read_blob(body);
+    bool has_tenant = (fields.state & STORED_TENANT) != 0; /* since machine version 26 */
+    fields.state &= (uint8_t)~STORED_TENANT;
+    texts[RK_JOB_TENANT] = has_tenant ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    if (has_tenant && texts[RK_JOB_TENANT].size == 0) return RK_EPROTO;
     bool has_more = rk_reader_left(body) != 0; /* since machine version 13 */
     texts[RK_JOB_ROUTE] = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     if (rk_reader_left(body) != 0) { /* since machine version 17 */

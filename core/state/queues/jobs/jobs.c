@@ -5,7 +5,8 @@
 #include "base/containers/blob.h"
 #include "state/outbox/outboxes.h"
 
-_Static_assert(sizeof(struct rk_job) <= RK_JOB_BYTES, "a job is larger than it counts");
+_Static_assert(sizeof(struct rk_job) <= RK_JOB_BYTES + RK_JOB_BYTES / 8,
+               "logical bytes follow memory");
 
 struct rk_job *rk_job_find(const struct rk_machine *machine, uint64_t number)
 {
@@ -55,7 +56,18 @@ enum rk_status rk_job_text_set(struct rk_machine *machine, struct rk_job *job,
     machine->queues->late_count -= rk_job_has_route(job);
     rk_job_text_take(machine, job, which, copy, text.size);
     machine->queues->late_count += rk_job_has_route(job);
+    if (which == RK_JOB_TENANT && text.size != 0) rk_job_tenant_join(job);
     return which == RK_JOB_TOPIC ? rk_job_topic_join(machine, job, text) : RK_OK;
+}
+
+enum rk_status rk_job_note_tenant(struct rk_machine *machine, struct rk_job *job,
+                                  struct rk_slice tenant)
+{
+    if (tenant.size == 0 || job->text_sizes[RK_JOB_TENANT] != 0 ||
+        machine->version < RK_COMPOSITION_VERSION)
+        return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    return status == RK_OK ? rk_job_text_set(machine, job, RK_JOB_TENANT, tenant) : status;
 }
 
 enum rk_status rk_job_value_set(struct rk_machine *machine, struct rk_apply *apply,

@@ -36,6 +36,7 @@ enum rk_job_text {
     RK_JOB_RESULT,   /* likewise */
     /* If it went to a dead_topic: its topic, a NUL, that one, and a NUL after a nack. */
     RK_JOB_ROUTE,
+    RK_JOB_TENANT, /* since machine version 26 */
     RK_JOB_TEXTS
 };
 
@@ -46,6 +47,7 @@ struct rk_job {
     struct rk_list topic_ended; /* likewise, among those of its topic */
     struct rk_job_topic *topic;
     struct rk_list topic_link; /* by id */
+    struct rk_tree_node tenant_node; /* with RK_JOB_TENANT: see jobs_topics.c */
     uint8_t key[8];            /* the message's number */
     uint64_t number;
     uint64_t keep_ms;
@@ -55,6 +57,7 @@ struct rk_job {
     uint32_t attempts, failures;
     uint64_t incarnation; /* with RK_JOB_ROUTE: the tie of a set's member, or 0 */
     uint32_t ordinal;
+    uint32_t tenant_hash; /* derived */
     uint8_t state;  /* enum rk_job_state */
     bool is_pinned; /* its dead letter exists, so it is not among the ended jobs */
     uint32_t text_sizes[RK_JOB_TEXTS];
@@ -245,6 +248,14 @@ RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk
 /* Lists the newest job under its topic. */
 RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
                                                struct rk_job *job, struct rk_slice name);
+/* Lists such a job under its tenant too. */
+void rk_job_tenant_join(struct rk_job *job);
+/* The job of a topic with the lowest number above `after`, among those of a tenant and of
+ * the tenants with the same hash. NULL: there is none. */
+struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine, struct rk_slice topic,
+                                      struct rk_slice tenant, uint64_t after);
+/* Removes a record. The ID of a pinned one still leads to its dead letter. */
+RK_MUST_CHECK enum rk_status rk_job_evict(struct rk_machine *machine, struct rk_job *job);
 /* Whether `a` precedes `b` among the ended jobs. */
 bool rk_job_is_before(const struct rk_job *a, const struct rk_job *b);
 /* Lists the job among the ended ones of its group and of its topic, or takes it out. */

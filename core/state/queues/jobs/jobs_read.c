@@ -42,6 +42,7 @@ static enum rk_status message_fill(const struct rk_machine *machine, struct rk_r
     if (status != RK_OK) return status;
     out->topic = rk_topic_name(message->topic);
     out->state = line.state;
+    if (machine->version >= RK_COMPOSITION_VERSION) out->tenant = line.tenant;
     out->attempts = message->attempt;
     out->failures = message->failures;
     out->published_at = message->published_ms;
@@ -62,6 +63,7 @@ static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_o
         out->failures = job->failures;
         out->published_at = job->published_ms;
         out->reason = rk_job_text(job, RK_JOB_REASON);
+        out->tenant = rk_job_text(job, RK_JOB_TENANT);
     }
     out->consumer = rk_job_text(job, RK_JOB_CONSUMER);
     out->taken_at = job->taken_ms;
@@ -89,9 +91,9 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     struct rk_delivery_id id;
     if (request->unique_key.size != 0) {
         const struct rk_topic *topic = rk_topic_find(machine, request->topic);
-        uint64_t number =
-            topic != NULL ? rk_dedup_find(machine, topic, true, request->unique_key, now)
-                          : 0;
+        uint64_t number = rk_dedup_find_requested(machine, topic, request, now);
+        if (number == 0 && rk_request_lacks_tenant(machine, topic, request))
+            return rk_refuse(reply, RK_ERROR(KEY_NEEDS_TENANT));
         if (number == 0) return rk_refuse(reply, RK_ERROR(NO_KEY_HOLDER));
         id = (struct rk_delivery_id){topic->slot, machine->history, number, 0};
         reply->id = rk_message_id_text(machine, topic, number, 0, arena);
@@ -166,6 +168,7 @@ enum rk_status rk_job_of_letter(struct rk_machine *machine,
                                .failures = letter.failures,
                                .published_at = letter.published_at,
                                .ended_at = letter.failed_at};
+    if (machine->version >= RK_COMPOSITION_VERSION) out->tenant = rk_message_tenant(message);
     reply->job = out;
     return RK_OK;
 }

@@ -2,6 +2,7 @@
  * so the lists are kept by name. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/jobs/jobs.h"
 #include "state/queues/relocate.h"
@@ -18,6 +19,7 @@ struct rk_job_topic {
     struct rk_map_node node;
     struct rk_list jobs, pinned; /* each by id */
     struct rk_list ended;        /* its part of rk_queues.ended_jobs */
+    struct rk_tree by_tenant;    /* the jobs that have one, by its hash and their number */
     uint64_t bytes;              /* logical, of the jobs */
     uint64_t pinned_count;
     struct rk_rank rank; /* in rk_queues.by_job_bytes */
@@ -62,6 +64,12 @@ static struct rk_list *list_of(const struct rk_job *job)
     return job->is_pinned ? &job->topic->pinned : &job->topic->jobs;
 }
 
+static struct rk_tree_key tenant_key(const struct rk_tree_node *node)
+{
+    const struct rk_job *job = RK_CONTAINER_CONST(node, struct rk_job, tenant_node);
+    return (struct rk_tree_key){job->tenant_hash, job->number, 0};
+}
+
 static void topic_relocate(struct rk_relocation *move, struct rk_job_topic *from)
 {
     if (from->is_dropping ||
@@ -92,6 +100,8 @@ void rk_job_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->ended, &from->ended);
     rk_relink_list(&to->topic_ended, &from->topic_ended);
     rk_relink_list(&to->topic_link, &from->topic_link);
+    if (to->text_sizes[RK_JOB_TENANT] != 0)
+        rk_relink_tree(&to->topic->by_tenant, &to->tenant_node, &from->tenant_node, tenant_key);
 }
 
 enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
@@ -103,6 +113,24 @@ enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
     job->topic->pinned_count += job->is_pinned;
     rk_job_topic_count(machine, job, job->object.bytes);
     return RK_OK;
+}
+
+void rk_job_tenant_join(struct rk_job *job)
+{
+    job->tenant_hash = (uint32_t)rk_hash(rk_job_text(job, RK_JOB_TENANT));
+    rk_tree_insert(&job->topic->by_tenant, &job->tenant_node, tenant_key);
+}
+
+struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine, struct rk_slice topic,
+                                      struct rk_slice tenant, uint64_t after)
+{
+    const struct rk_job_topic *jobs = find(machine, topic);
+    const struct rk_tree_key from = {(uint32_t)rk_hash(tenant), after, 1};
+    struct rk_tree_node *node =
+        jobs != NULL ? rk_tree_seek(&jobs->by_tenant, from, tenant_key) : NULL;
+    return node != NULL && tenant_key(node).a == from.a
+               ? RK_CONTAINER(node, struct rk_job, tenant_node)
+               : NULL;
 }
 
 /* Jobs that end in the same millisecond are in the order of their IDs, as after a restore.
@@ -164,6 +192,8 @@ void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
 void rk_job_topic_leave(struct rk_machine *machine, struct rk_job *job)
 {
     rk_list_remove(&job->topic_link);
+    if (job->text_sizes[RK_JOB_TENANT] != 0)
+        rk_tree_remove(&job->topic->by_tenant, &job->tenant_node, tenant_key);
     job->topic->pinned_count -= job->is_pinned;
     rk_job_topic_count(machine, job, -(uint64_t)job->object.bytes);
     free_if_unused(machine, job->topic);
@@ -224,7 +254,7 @@ static struct rk_job *first_spare(const struct rk_machine *machine,
     return is_spare ? job : NULL;
 }
 
-static enum rk_status evict(struct rk_machine *machine, struct rk_job *job)
+enum rk_status rk_job_evict(struct rk_machine *machine, struct rk_job *job)
 {
     const struct rk_job_route route = rk_job_route(job);
     enum rk_status status = RK_OK;
@@ -245,7 +275,7 @@ static enum rk_status evict_spare(struct rk_machine *machine, struct rk_job_topi
          (job = first_spare(machine, topic)) != NULL;
          left--) {
         bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
-        status = evict(machine, job);
+        status = rk_job_evict(machine, job);
     }
     return status;
 }
@@ -267,7 +297,7 @@ enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
         link = link->next != list ? link->next : NULL; /* the last frees the topic */
         if (job == spared || is_in_flight(machine, job)) continue;
         bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
-        status = evict(machine, job);
+        status = rk_job_evict(machine, job);
     }
     return status;
 }

@@ -324,7 +324,7 @@ struct rk_ref rk_letter_find(const struct rk_machine *machine, const struct rk_t
         return (struct rk_ref){0};
     parsed.attempt = 0;
     id = rk_slice_of(text, rk_delivery_id_print(text, &parsed));
-    return rk_dedup_holder(machine, topic, hidden_key(key, id));
+    return rk_dedup_holder(machine, topic, (struct rk_key){.name = hidden_key(key, id)});
 }
 
 struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
@@ -333,7 +333,7 @@ struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
 {
     if (topic == NULL || !rk_is_recall(in) || in->headers.items[1].value.size > RK_NAME_MAX)
         return (struct rk_ref){0};
-    return rk_dedup_holder(machine, topic, in->headers.items[1].value);
+    return rk_dedup_holder(machine, topic, (struct rk_key){.name = in->headers.items[1].value});
 }
 
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
@@ -347,7 +347,7 @@ enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *ap
     if (returned.size != 0)
         return rk_job_returned(machine, rk_identity_take(&unused, returned), is_void);
     if (key.size == 0 || key.size > RK_NAME_MAX) return RK_OK;
-    const struct rk_ref ref = rk_dedup_holder(machine, topic, key);
+    const struct rk_ref ref = rk_dedup_holder(machine, topic, (struct rk_key){.name = key});
     if (!rk_ref_exists(ref)) return RK_OK;
     if (!rk_is_recall(in)) return rk_ref_remove(machine, apply, ref);
     /* As in a redrive, a message in flight stays. So does one that was not thawed. */
@@ -372,10 +372,10 @@ enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_message *message, struct rk_topic *home)
 {
     const struct rk_slice letter = rk_message_header(message, RK_HEADER_LETTER);
-    const struct rk_slice key = rk_letter_parse(letter).unique_key;
+    const struct rk_key key = {rk_letter_parse(letter).unique_key, rk_message_tenant(message)};
     enum rk_status status = RK_OK;
     if (letter.size == 0) return RK_OK;
-    if (home != NULL && key.size != 0 && message->unique == NULL &&
+    if (home != NULL && key.name.size != 0 && message->unique == NULL &&
         rk_dedup_find(machine, home, true, key, apply->now) == 0)
         status = rk_dedup_remember(machine, apply, home, RK_UNIQUE_ACKED, key,
                                    message->object.id, message);

@@ -485,13 +485,16 @@ enum rk_status rk_ref_delete(struct rk_machine *machine, struct rk_apply *apply,
 
 static enum rk_status delete_by_key(struct rk_machine *machine, struct rk_apply *apply)
 {
-    const struct rk_slice key = apply->request->unique_key;
-    const struct rk_topic *topic = rk_topic_find(machine, apply->request->topic);
+    const struct rk_request *request = apply->request;
+    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    uint64_t number = rk_dedup_find_requested(machine, topic, request, machine->time_ms);
     const struct rk_ref holder =
-        topic != NULL ? rk_dedup_holder(machine, topic, key) : (struct rk_ref){0};
+        number != 0 ? rk_topic_message(machine, topic, number) : (struct rk_ref){0};
+    if (number == 0 && rk_request_lacks_tenant(machine, topic, request))
+        return rk_refuse(apply->reply, RK_ERROR(KEY_NEEDS_TENANT));
     if (!rk_ref_exists(holder) || rk_ref_is_purged(holder))
         return rk_refuse(apply->reply, RK_ERROR(KEY_HOLDER_GONE));
-    const struct rk_ref earlier = rk_debounce_predecessor(machine, holder, key);
+    const struct rk_ref earlier = rk_debounce_predecessor(machine, holder, request->unique_key);
     enum rk_status status =
         rk_ref_exists(earlier) ? rk_ref_delete(machine, apply, earlier) : RK_OK;
     apply->reply->deleted = true;

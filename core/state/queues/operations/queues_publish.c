@@ -36,6 +36,16 @@ static struct target target_of(const struct rk_machine *machine, struct rk_slice
                            .allowed_count = UINT64_MAX};
 }
 
+static struct rk_key publish_id_of(const struct rk_message_in *in)
+{
+    return (struct rk_key){in->publish_id, in->tenant};
+}
+
+static struct rk_key unique_key_of(const struct rk_message_in *in)
+{
+    return (struct rk_key){in->unique_key, in->tenant};
+}
+
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
  * Decided here, inside the log, so that two nodes cannot decide differently. With fan-out,
  * each destination checks the unique key. */
@@ -44,10 +54,10 @@ static uint64_t repeated(const struct rk_machine *machine, const struct target *
 {
     uint64_t number = 0;
     if (in->publish_id.size != 0)
-        number = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
+        number = rk_dedup_find(machine, target->topic, false, publish_id_of(in), now);
     if (number == 0 && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout &&
         !in->replaces && !rk_machine_has_diverged(machine))
-        number = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
+        number = rk_dedup_find(machine, target->topic, true, unique_key_of(in), now);
     return number;
 }
 
@@ -89,7 +99,6 @@ enum rk_status rk_message_store(struct rk_message **out, struct rk_machine *mach
 {
     struct rk_topic *topic = fields->topic;
     struct rk_buf *headers = &machine->scratch;
-    uint8_t group[RK_GROUP_MAX];
     rk_buf_reset(headers);
     rk_headers_encode(headers, tag, in->headers);
     if (headers->is_failed) return RK_ENOMEM;
@@ -101,7 +110,7 @@ enum rk_status rk_message_store(struct rk_message **out, struct rk_machine *mach
     const struct rk_message_parts parts = {
         .data = in->data.bytes,
         .headers = rk_buf_slice(headers),
-        .group = in->replaces ? rk_hidden_group(group, in->unique_key) : in->group,
+        .group = in->group,
         .tenant = in->tenant,
         .source = in->origin.is_dead_letter ? in->origin.source : RK_SLICE_EMPTY,
     };
@@ -123,6 +132,13 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
         .attempt = identity->attempts,
         .is_settled = identity->number != 0,
     };
+    struct rk_message_in debounced;
+    uint8_t group[RK_GROUP_MAX];
+    if (in->replaces) {
+        debounced = *in;
+        debounced.group = rk_debounce_group(group, machine, target->topic, unique_key_of(in));
+        in = &debounced;
+    }
     return rk_message_store(out, machine, apply, &fields, in, target->tag,
                             identity->number);
 }
@@ -154,7 +170,7 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
                    ? rk_debounce_return(machine, apply, message)
                    : RK_OK;
     return rk_dedup_remember(machine, apply, target->topic,
-                             (enum rk_unique_scope)in->unique_scope, in->unique_key,
+                             (enum rk_unique_scope)in->unique_scope, unique_key_of(in),
                              *number, message);
 }
 
@@ -194,8 +210,8 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
         *number == 0 ? store(machine, apply, target, in, number) : RK_OK;
     if (status != RK_OK || in->publish_id.size == 0) return status;
     /* Also when a unique key refused it: a later repeat gets the same answer. */
-    if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != 0) return RK_OK;
-    return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, in->publish_id, *number,
+    if (rk_dedup_find(machine, topic, false, publish_id_of(in), apply->now) != 0) return RK_OK;
+    return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, publish_id_of(in), *number,
                              NULL);
 }
 

@@ -108,6 +108,10 @@ static enum rk_status peek_line(const struct rk_machine *machine,
         line->failures = message->failures;
         line->alone = is_suspect(message);
     }
+    if (machine->version < RK_COMPOSITION_VERSION)
+        line->unique_key = RK_SLICE_EMPTY; /* an older node could not decode the line */
+    else if (message->unique != NULL && !rk_key_is_hidden(rk_dedup_key(message->unique)))
+        line->unique_key = rk_dedup_key(message->unique);
     line->published_at = rk_calendar_timestamp(machine, message->published_ms);
     const struct rk_timer *timer = &message->object.timer;
     if (message->state == RK_MESSAGE_READY) return status;

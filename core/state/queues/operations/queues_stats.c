@@ -142,14 +142,24 @@ void rk_machine_outbox_residency(const struct rk_machine *machine, struct rk_sli
     }
 }
 
-static uint64_t since(const struct rk_machine *machine, struct rk_ref ref, uint64_t now,
-                      uint64_t most)
+/* Counts the wait of a deliverable message in the line of its topic. */
+static void note_wait(struct rk_topic_line *line, const struct rk_machine *machine,
+                      struct rk_ref ref, uint64_t now)
 {
-    if (!rk_ref_exists(ref)) return most;
+    if (!rk_ref_exists(ref)) return;
+    const struct rk_tenant *tenant = rk_ref_tenant(machine, ref);
+    if (rk_tenant_is_paused(tenant)) return;
     uint64_t ready_ms =
         ref.hot != NULL ? ref.hot->ready_ms : rk_run_ready_at(machine, ref.run, ref.slot);
     uint64_t waited_ms = now > ready_ms ? now - ready_ms : 0;
-    return waited_ms > most ? waited_ms : most;
+    const char *limit = tenant != NULL && machine->version >= RK_COMPOSITION_VERSION
+                            ? rk_tenant_limit_reached(tenant)
+                            : NULL;
+    if (limit == NULL && waited_ms > line->oldest_ms) line->oldest_ms = waited_ms;
+    if (limit == NULL || waited_ms <= line->limited_ms) return;
+    line->limited_tenant = tenant->node.key;
+    line->limit = rk_slice_of_string(limit);
+    line->limited_ms = waited_ms;
 }
 
 static bool is_poppable(struct rk_ref ref)
@@ -158,40 +168,38 @@ static bool is_poppable(struct rk_ref ref)
                            : (ref.run->flags[ref.slot] & RK_SLOT_POPPABLE) != 0;
 }
 
-static uint64_t oldest_ms(const struct rk_machine *machine, const struct rk_topic *topic,
-                          uint64_t now)
+static void note_waits(struct rk_topic_line *line, const struct rk_machine *machine,
+                       const struct rk_topic *topic, uint64_t now)
 {
-    uint64_t most = 0;
     struct rk_ref ref = {0};
     for (int i = 0; i < RK_PRIORITY_COUNT; i++) {
         struct rk_list *link = topic->ready.fifo[i].next;
         for (int k = 0; k < LOOKS && link != &topic->ready.fifo[i];
              k++, link = link->next) {
             ref.hot = RK_CONTAINER(link, struct rk_message, ready_link);
-            most = since(machine, ref, now, most);
+            note_wait(line, machine, ref, now);
         }
     }
     for (uint32_t i = 0; i < topic->ready.returned.count && i < LOOKS; i++) {
         ref.hot = RK_CONTAINER(rk_heap_at(&topic->ready.returned, i), struct rk_message,
                                ready_node);
-        most = since(machine, ref, now, most);
+        note_wait(line, machine, ref, now);
     }
-    if (topic->flow == NULL && topic->cold.count == 0) return most;
+    if (topic->flow == NULL && topic->cold.count == 0) return;
     struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
     for (int i = 0;
          i < TENANT_LOOKS && walk.probes < PROBES_MAX && rk_ref_exists(rk_walk_next(&walk));
          i++)
-        if (is_poppable(walk.at) && !rk_tenant_is_paused(rk_ref_tenant(machine, walk.at)))
-            most = since(machine, walk.at, now, most);
-    return since(machine, rk_message_first_ready(topic), now, most);
+        if (is_poppable(walk.at)) note_wait(line, machine, walk.at, now);
+    note_wait(line, machine, rk_message_first_ready(topic), now);
 }
 
 static void topic_show(const struct rk_machine *machine, const struct rk_topic *topic,
                        uint64_t now, struct rk_topic_line *out)
 {
-    out->name = rk_topic_name(topic);
+    *out = (struct rk_topic_line){.name = rk_topic_name(topic)};
     rk_topic_stats_of(machine, topic, &out->stats);
-    out->oldest_ms = oldest_ms(machine, topic, now);
+    note_waits(out, machine, topic, now);
 }
 
 /* A dead-letter queue is reported as its source topic, if that still exists. */

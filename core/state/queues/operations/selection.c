@@ -1,10 +1,46 @@
 #include "state/queues/operations/selection.h"
 
+#include "state/queues/jobs/jobs.h"
 #include "state/queues/tenants/flow.h"
 
 /* Messages that one request examines. A write must stop at the same one on every node, so
  * nothing else bounds it. */
 enum { LOOKS_MAX = 8192 };
+
+/* A search of the runs counts by the orders that it covers, which are the same on every node.
+ */
+enum { ORDERS_PER_LOOK = 128, SEARCHED_ORDERS_MAX = 65536 };
+
+void rk_selection_spend(struct rk_selection *selection, uint64_t looks)
+{
+    selection->looks_left -=
+        looks < selection->looks_left ? (uint32_t)looks : selection->looks_left;
+}
+
+struct rk_ref rk_selection_search_cold(struct rk_selection *selection,
+                                       struct rk_stretch *stretch, const struct rk_topic *topic,
+                                       struct rk_ref found, struct rk_cold_filter filter)
+{
+    uint64_t last = stretch->after + SEARCHED_ORDERS_MAX;
+    if (rk_ref_exists(found) && rk_ref_order(found) < last) last = rk_ref_order(found);
+    found = rk_cold_search(topic, filter, stretch->after, last);
+    if (rk_ref_exists(found)) last = rk_ref_order(found);
+    rk_selection_spend(selection, (last - stretch->after) / ORDERS_PER_LOOK);
+    struct rk_walk walk = {.topic = topic, .order = last - 1};
+    return rk_ref_exists(found) ? found : rk_walk_next(&walk);
+}
+
+static struct rk_ref find_in_tenant(struct rk_selection *selection, struct rk_stretch *stretch,
+                                    const struct rk_topic *topic)
+{
+    const struct rk_tenant *tenant = rk_tenant_find(topic, selection->request->tenant);
+    const struct rk_ref hot = {.hot = rk_index_after(&tenant->messages, stretch->after)};
+    const struct rk_cold_filter filter = {.flags = RK_SLOT_LIVE,
+                                          .tenant_id = tenant->object.id};
+    return tenant->cold_count != 0
+               ? rk_selection_search_cold(selection, stretch, topic, hot, filter)
+               : hot;
+}
 
 static struct rk_stretch all_of(const struct rk_topic *topic)
 {
@@ -20,6 +56,8 @@ void rk_selection_begin(struct rk_selection *out, const struct rk_machine *machi
                                  .request = request,
                                  .looks_left = rk_machine_step(machine, LOOKS_MAX)};
     if (request->group.size != 0) out->digest = rk_digest_of(request->group);
+    if (request->tenant.size != 0 && machine->version >= RK_COMPOSITION_VERSION)
+        out->find = find_in_tenant;
     if (!rk_selection_position_parse(&out->position, request->after))
         out->position = (struct rk_selection_position){{all_of(first), all_of(second)}};
     if (first == NULL) out->position.stretches[0] = all_of(NULL);
@@ -54,7 +92,18 @@ static bool matches(const struct rk_selection *selection, struct rk_ref ref,
 void rk_selection_pass(struct rk_selection *selection, uint32_t at, uint64_t order)
 {
     selection->position.stretches[at].after = order;
-    selection->looks_left -= selection->looks_left != 0;
+    rk_selection_spend(selection, 1);
+}
+
+static struct rk_ref next_candidate(struct rk_selection *selection, struct rk_stretch *stretch,
+                                    struct rk_walk *walk)
+{
+    if (selection->request->group.size != 0)
+        return rk_group_next(walk->topic, selection->digest, stretch->after);
+    if (selection->find == NULL || walk->scope != RK_WALK_ALL) return rk_walk_next(walk);
+    const struct rk_ref ref = selection->find(selection, stretch, walk->topic);
+    if (rk_ref_exists(ref)) stretch->after = rk_ref_order(ref) - 1;
+    return ref;
 }
 
 struct rk_ref rk_selection_next(struct rk_selection *selection, uint32_t at,
@@ -66,10 +115,7 @@ struct rk_ref rk_selection_next(struct rk_selection *selection, uint32_t at,
     struct rk_walk walk = {.topic = topic, .scope = scope, .order = stretch->after};
     if (!may_match(selection->request, topic)) stretch->after = stretch->end;
     while (stretch->after < stretch->end) {
-        const struct rk_ref ref =
-            selection->request->group.size != 0
-                ? rk_group_next(topic, selection->digest, stretch->after)
-                : rk_walk_next(&walk);
+        const struct rk_ref ref = next_candidate(selection, stretch, &walk);
         if (!rk_ref_exists(ref) || rk_ref_order(ref) > stretch->end)
             stretch->after = stretch->end;
         else if (selection->looks_left == 0)
@@ -94,6 +140,33 @@ enum rk_status rk_selection_end(const struct rk_selection *selection,
 
 /* --- queue.remove */
 
+/* The stretch has the numbers of jobs instead of orders. */
+static enum rk_status remove_records(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_selection selection = {.looks_left = rk_machine_step(machine, LOOKS_MAX)};
+    struct rk_stretch *stretch = &selection.position.stretches[0];
+    if (!rk_selection_position_parse(&selection.position, request->after))
+        selection.position = (struct rk_selection_position){{{0, machine->object_id}}};
+    selection.position.stretches[1] = all_of(NULL);
+    apply->reply->ok = true;
+    for (;;) {
+        struct rk_job *job =
+            rk_job_of_tenant_after(machine, request->topic, request->tenant, stretch->after);
+        if (job == NULL || job->number > stretch->end) stretch->after = stretch->end;
+        if (stretch->after >= stretch->end || selection.looks_left == 0 ||
+            apply->reply->count == request->limit)
+            return rk_selection_end(&selection, apply->arena, apply->reply);
+        rk_selection_pass(&selection, 0, job->number);
+        if (job->state == RK_JOB_LIVE || rk_job_is_dropped(job) ||
+            !rk_slice_is_equal(rk_job_text(job, RK_JOB_TENANT), request->tenant))
+            continue;
+        enum rk_status status = rk_job_evict(machine, job);
+        if (status != RK_OK) return status;
+        apply->reply->count++;
+    }
+}
+
 enum rk_status rk_queue_remove(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -101,6 +174,7 @@ enum rk_status rk_queue_remove(struct rk_machine *machine, struct rk_apply *appl
     struct rk_selection selection;
     if (!rk_request_has_selector(request))
         return rk_refuse(apply->reply, RK_ERROR(REJECTED));
+    if (request->finished) return remove_records(machine, apply);
     if (topic != NULL && request->dead && !topic->is_dead)
         topic = rk_topic_dead(machine, topic);
     rk_selection_begin(&selection, machine, request, topic, NULL);
@@ -113,90 +187,4 @@ enum rk_status rk_queue_remove(struct rk_machine *machine, struct rk_apply *appl
         if (status != RK_OK) return status;
     }
     return rk_selection_end(&selection, apply->arena, apply->reply);
-}
-
-/* --- queue.groups */
-
-/* Why the message blocks its group. Empty: it does not. */
-static struct rk_slice blockage_of(const struct rk_machine *machine, struct rk_ref ref)
-{
-    const struct rk_topic *topic = rk_ref_topic(ref);
-    const struct rk_digest *group = rk_ref_group(ref);
-    const char *state = NULL;
-    if (group == NULL) return RK_SLICE_EMPTY;
-    if (rk_ref_state(ref) == RK_MESSAGE_IN_FLIGHT)
-        state = "in_flight";
-    else if (rk_group_is_paused(topic, *group) ||
-             rk_tenant_is_paused(rk_ref_tenant(machine, ref)))
-        state = "paused";
-    else if (rk_ref_state(ref) == RK_MESSAGE_DELAYED)
-        state = "delayed";
-    if (state == NULL || rk_ref_order(rk_group_next(topic, *group, topic->purged_order)) !=
-                             rk_ref_order(ref))
-        return RK_SLICE_EMPTY;
-    return rk_slice_of_string(state);
-}
-
-static uint64_t count_group(struct rk_ref first)
-{
-    uint64_t count = 0;
-    for (struct rk_ref ref = first; rk_ref_exists(ref) && count < RK_GROUP_COUNTED_MAX;
-         count++)
-        ref = rk_group_next(rk_ref_topic(first), *rk_ref_group(first), rk_ref_order(ref));
-    return count;
-}
-
-/* Adds a line, unless the group is hidden. */
-static enum rk_status add_group(struct rk_selection *selection, struct rk_ref ref,
-                                struct rk_slice state, struct rk_arena *arena,
-                                struct rk_reply *reply)
-{
-    enum { COUNTS_PER_LOOK = 4 }; /* so that a page of large groups is not too short */
-    const struct rk_message *message;
-    enum rk_status status = rk_ref_view(&message, selection->machine, ref, arena);
-    if (status != RK_OK || rk_group_is_hidden(rk_message_group(message))) return status;
-    struct rk_group_line *line = &reply->groups[reply->group_count++];
-    *line =
-        (struct rk_group_line){.group = rk_message_group(message),
-                               .id = rk_message_id_text(selection->machine, message->topic,
-                                                        message->object.id, 0, arena),
-                               .state = state,
-                               .reason = rk_message_header(message, RK_HEADER_REASON),
-                               .tenant = rk_message_tenant(message),
-                               .messages = count_group(ref)};
-    uint32_t looks = (uint32_t)line->messages / COUNTS_PER_LOOK;
-    selection->looks_left -= looks < selection->looks_left ? looks : selection->looks_left;
-    return line->id.size != 0 ? RK_OK : RK_ENOMEM;
-}
-
-enum rk_status rk_queue_groups(struct rk_machine *machine, const struct rk_request *request,
-                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
-{
-    (void)now;
-    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL) return rk_topic_refuse_unknown(reply);
-    reply->is_bulk = true;
-    if (topic->groups.count == 0 && topic->cold.groups.root == NULL) return RK_OK;
-    uint64_t limit = rk_list_limit(request);
-    reply->groups = rk_arena_calloc(arena, limit, sizeof(*reply->groups));
-    if (reply->groups == NULL) return RK_ENOMEM;
-    struct rk_selection selection;
-    struct rk_page_set pages = {0};
-    struct rk_ref ref;
-    rk_selection_begin(&selection, machine, request, topic, NULL);
-    while (rk_ref_exists(ref = rk_selection_next(&selection, 0, topic, RK_WALK_ALL))) {
-        const struct rk_slice state = blockage_of(machine, ref);
-        if (state.size != 0) {
-            bool is_hidden =
-                ref.hot != NULL && rk_group_is_hidden(rk_message_group(ref.hot));
-            if ((reply->group_count == limit && !is_hidden) ||
-                !rk_page_set_add(&pages, ref))
-                break;
-            enum rk_status status = add_group(&selection, ref, state, arena, reply);
-            if (status == RK_PAGE_LOST && reply->group_count != 0) break;
-            if (status != RK_OK) return status;
-        }
-        rk_selection_pass(&selection, 0, rk_ref_order(ref));
-    }
-    return rk_selection_end(&selection, arena, reply);
 }

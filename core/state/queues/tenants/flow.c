@@ -94,6 +94,7 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
 {
     struct rk_flow *flow = tenant->flow;
     uint64_t offered = offer_of(tenant);
+    rk_tenant_rank(tenant);
     uint8_t priority = offered != 0 ? rk_ref_priority(rk_ready_first(tenant->ready)) : 0;
     if (offered == 0 || priority != tenant->priority) rk_tenant_unschedule(tenant);
     tenant->priority = priority;
@@ -105,7 +106,7 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
 enum rk_status rk_tenant_reconsider(struct rk_machine *machine, struct rk_tenant *tenant)
 {
     rk_tenant_refresh(tenant);
-    if (machine->version >= RK_CONTROLS_VERSION && tenant->bucket.used != 0) {
+    if (machine->version >= RK_CONTROLS_VERSION && rk_bucket_full_at(&tenant->bucket) != 0) {
         enum rk_status status = rk_object_touch(machine, &tenant->object);
         if (status != RK_OK) return status;
         throttle(machine, tenant, rk_tenant_limits(tenant).rate);
@@ -132,7 +133,7 @@ void rk_flow_purge(struct rk_flow *flow)
 {
     for (int i = 0; i < RK_PRIORITY_COUNT; i++)
         rk_list_init(&flow->waiting[i]);
-    flow->returned.count = 0;
+    flow->returned.count = flow->by_size.count = 0;
     flow->offered = flow->active_count = 0;
 }
 
@@ -192,6 +193,24 @@ bool rk_flow_admits(const struct rk_message *message)
                0;
 }
 
+const char *rk_tenant_limit_reached(const struct rk_tenant *tenant)
+{
+    const struct rk_limits limits = rk_tenant_limits(tenant);
+    const struct rk_control *control = rk_tenant_control(tenant);
+    const struct rk_limits plan = control != NULL ? control->plan : (struct rk_limits){0};
+    if (in_flight_left(limits.in_flight_max, tenant->state_counts) == 0)
+        return plan.in_flight_max != 0 ? "in_flight_max" : "tenant_in_flight_max";
+    if (limits.rate.max == 0 || !tenant->is_throttled) return NULL;
+    return plan.rate.max != 0 ? "rate_max" : "tenant_rate_max";
+}
+
+static void take_one(const struct rk_machine *machine, struct rk_bucket *bucket,
+                     struct rk_rate rate)
+{
+    rk_bucket_take(bucket, rate, machine->time_ms, 1);
+    if (machine->version >= RK_COMPOSITION_VERSION) rk_bucket_count(bucket);
+}
+
 enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_message *message)
 {
     struct rk_flow *flow = message->topic->flow;
@@ -203,14 +222,14 @@ enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_messag
     tenant->turns[message->priority] = ++flow->turn;
     struct rk_rate rate = rate_of(&flow->topic->settings);
     if (rate.max != 0) {
-        rk_bucket_take(&flow->bucket, rate, machine->time_ms, 1);
+        take_one(machine, &flow->bucket, rate);
         if (!rk_timer_is_armed(&flow->object)) (void)wait_for_token(machine, flow);
     }
     rate = rk_tenant_limits(tenant).rate;
     tenant->is_throttled = false;
     if (rate.max == 0) return RK_OK;
     bool changes_account = (tenant->bucket.period_ms != 0) != (rate.period_ms != 0);
-    rk_bucket_take(&tenant->bucket, rate, machine->time_ms, 1);
+    take_one(machine, &tenant->bucket, rate);
     if (changes_account) rk_meter_reassign(machine, &tenant->object);
     throttle(machine, tenant, rate);
     return RK_OK;

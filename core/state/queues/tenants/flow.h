@@ -37,6 +37,7 @@ struct rk_flow {
      * heap is for tenants that return with an earlier turn. */
     struct rk_list waiting[RK_PRIORITY_COUNT];
     struct rk_heap returned;
+    struct rk_heap by_size; /* the tenants with messages: most first, then by name */
 };
 
 /* Exists while it has messages or its bucket is not full. The messages without a tenant
@@ -55,10 +56,14 @@ struct rk_tenant {
     uint64_t purged_order;      /* if the topic's differs, everything below is outdated */
     struct rk_list waiting_link;
     struct rk_heap_node waiting_node;
+    struct rk_heap_node size_node;
     uint8_t priority; /* at which it is scheduled */
     uint64_t offered; /* messages that it may deliver at once; 0: it is not scheduled */
     uint64_t state_counts[3];
     uint64_t bytes;
+    uint64_t ranked_count;   /* its messages, as by_size knows them */
+    struct rk_tree messages; /* RK_INDEX_TENANT */
+    uint64_t cold_count;     /* the rest of its messages, if it has a name */
     /* Its own, or the topic's if it has no name. A topic with a backlog therefore gets its
      * first tenant in O(1). */
     struct rk_ready *ready;
@@ -113,9 +118,11 @@ RK_MUST_CHECK enum rk_status rk_flow_charge(struct rk_machine *machine,
                                             const struct rk_message *message);
 /* Whether the limits on messages in flight allow this one in addition. */
 bool rk_flow_admits(const struct rk_message *message);
+/* The name of the limit of its own that stops the tenant's deliveries, or NULL. */
+const char *rk_tenant_limit_reached(const struct rk_tenant *tenant);
 /* Empties the schedule in O(1), after the topic was purged. */
 void rk_flow_purge(struct rk_flow *flow);
-/* Updates the place of a tenant in the schedule, after any change to it. */
+/* Updates the place of a tenant in the schedule and in by_size, after any change to it. */
 void rk_tenant_schedule(struct rk_tenant *tenant);
 void rk_tenant_unschedule(struct rk_tenant *tenant);
 /* The same after a change to its limits or its pause. */
@@ -165,6 +172,10 @@ static inline uint64_t rk_tenant_message_count(const struct rk_tenant *tenant)
 }
 
 /* --- flow_read.c */
+
+bool rk_tenant_is_larger(const struct rk_heap_node *a, const struct rk_heap_node *b);
+/* Updates the place of a tenant in by_size. */
+void rk_tenant_rank(struct rk_tenant *tenant);
 
 enum rk_status rk_queue_tenants(struct rk_machine *machine,
                                 const struct rk_request *request, uint64_t now,

@@ -21,6 +21,7 @@ static enum rk_status flow_enter(struct rk_machine *machine, struct rk_topic *to
     rk_map_init(&flow->by_name);
     rk_list_init(&flow->tenants);
     rk_heap_init(&flow->returned, rk_tenant_is_before);
+    rk_heap_init(&flow->by_size, rk_tenant_is_larger);
     rk_flow_purge(flow);
     flow->topic = topic;
     topic->flow = flow;
@@ -31,15 +32,17 @@ static void flow_free(struct rk_object *object)
 {
     struct rk_flow *flow = RK_CONTAINER(object, struct rk_flow, object);
     rk_map_fini(&flow->by_name);
-    flow->returned.count = 0; /* its members may be freed already */
+    flow->returned.count = flow->by_size.count = 0; /* the members may be freed already */
     rk_heap_fini(&flow->returned);
+    rk_heap_fini(&flow->by_size);
     rk_free(flow);
 }
 
 static enum rk_status tenant_enter(struct rk_tenant **out, struct rk_machine *machine,
                                    struct rk_flow *flow, struct rk_slice name, uint64_t id)
 {
-    if (rk_heap_reserve(&flow->returned, flow->by_name.count + 1) != RK_OK)
+    if (rk_heap_reserve(&flow->returned, flow->by_name.count + 1) != RK_OK ||
+ rk_heap_reserve(&flow->by_size, flow->by_name.count + 1) != RK_OK)
         return RK_ENOMEM;
     struct rk_tenant *tenant = rk_calloc(1, sizeof(*tenant) + name.size);
     if (tenant == NULL) return RK_ENOMEM;
@@ -99,6 +102,7 @@ static enum rk_status tenant_remove(struct rk_machine *machine, struct rk_tenant
     if (status != RK_OK) return status;
     rk_tenant_refresh(tenant);
     rk_tenant_unschedule(tenant);
+    rk_heap_remove(&tenant->flow->by_size, &tenant->size_node);
     tenant->flow->named_count -= tenant->node.key.size != 0;
     rk_map_remove(&tenant->flow->by_name, &tenant->node);
     rk_list_remove(&tenant->link);
@@ -209,8 +213,9 @@ void rk_tenant_refresh(struct rk_tenant *tenant)
     if (tenant->purged_order == tenant->flow->topic->purged_order) return;
     tenant->purged_order = tenant->flow->topic->purged_order;
     rk_list_init(&tenant->waiting_link);
-    tenant->waiting_node.position = 0;
-    tenant->offered = tenant->bytes = 0;
+    tenant->waiting_node.position = tenant->size_node.position = 0;
+    tenant->offered = tenant->bytes = tenant->ranked_count = tenant->cold_count = 0;
+    tenant->messages.root = NULL;
     memset(tenant->state_counts, 0, sizeof(tenant->state_counts));
     rk_ready_clear(&tenant->own_ready);
 }
@@ -294,9 +299,12 @@ static void bucket_decode(struct rk_bucket *out, struct rk_reader *body)
 /* The rest of a bucket, which ends a record since machine version 25. */
 static void period_encode(struct rk_buf *out, const struct rk_bucket *bucket)
 {
-    if (bucket->period_ms == 0) return;
+    if (bucket->period_ms == 0 && bucket->count == 0) return;
     rk_buf_varint(out, bucket->period_ms);
     rk_buf_varint(out, bucket->fill_ms);
+    if (bucket->count == 0) return;
+    rk_buf_varint(out, bucket->count);
+    rk_buf_varint(out, bucket->age_ms);
 }
 
 static enum rk_status period_decode(struct rk_bucket *out, struct rk_reader *body)
@@ -304,7 +312,15 @@ static enum rk_status period_decode(struct rk_bucket *out, struct rk_reader *bod
     if (rk_reader_left(body) == 0) return RK_OK;
     out->period_ms = rk_record_u32(body);
     out->fill_ms = rk_record_u32(body);
-    return out->period_ms != 0 && rk_period_is_valid(out->period_ms) ? RK_OK : RK_EPROTO;
+    bool has_count = rk_reader_left(body) != 0; /* since machine version 26 */
+    if (has_count) {
+        out->count = rk_record_u32(body);
+        out->age_ms = rk_record_u32(body);
+    }
+    bool is_needed = has_count ? out->count != 0 : out->period_ms != 0;
+    return is_needed && rk_period_is_valid(out->period_ms) && out->age_ms <= out->at_ms
+               ? RK_OK
+               : RK_EPROTO;
 }
 
 static void flow_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -321,7 +337,7 @@ static void flow_encode(const struct rk_machine *machine, const struct rk_object
     bucket_encode(out, &flow->bucket);
     const struct rk_topic_settings *settings = &flow->topic->settings;
     if ((settings->rate_period_ms | settings->tenant_rate_period_ms |
-         flow->bucket.period_ms) == 0)
+         flow->bucket.period_ms | flow->bucket.count) == 0)
         return;
     rk_buf_varint(out, settings->rate_period_ms);
     rk_buf_varint(out, settings->tenant_rate_period_ms);

@@ -1,7 +1,7 @@
 -- Part of the fast paths of publish and deliver, after queue_id_format.lua: adds simple messages to
 -- a simple topic. The general scripts must see exactly what queue_enter.lua would have stored.
 --- @include "lib/message_state.lua"
---- @include "lib/tables.lua"
+--- @include "lib/keys.lua"
 --- @include "lib/queue_id_format.lua"
 --- @include "fast/pairs.lua"
 
@@ -49,7 +49,7 @@ local function append(a, step, last, skipped, base, s)
             bodies = with_pair(bodies, id, body)
             local publish_id, dedup_ms = a[at + RK_MSG_PUBLISH_ID], s[RK_SUMMARY_DEDUP_MS]
             if publish_id ~= '' and dedup_ms ~= 0 then
-                tables().set(base, 'id', publish_id, text(now + dedup_ms) .. ' ' .. id, dedup_ms)
+                window_write(a, base, 'id', publish_id, '', id, dedup_ms)
             end
         end
     end

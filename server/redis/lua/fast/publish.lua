@@ -15,7 +15,7 @@ local function simple_cost(a, last, base, levels)
         end
         if publish_id ~= '' then
             seen = seen or {}
-            if seen[publish_id] or tables().get(base, 'id', publish_id) then return nil end
+            if seen[publish_id] or window_read(base, 'id', publish_id, '') then return nil end
             seen[publish_id] = true
         end
         cost = cost + a[at + RK_MSG_COST]

@@ -21,6 +21,10 @@ local function jobset_create(topic, incarnation, from)
     topic.jobsets, topic.loaded_sets[name] = sets, jobset
     call('ZADD', topic.base .. ':sets:names', 0, name)
     sets.touch(jobset, sets.SET_BYTES + 3 * #name)
+    if ARGV[RK_OPEN_TENANT] ~= '' then
+        call('HSET', topic.base .. ':sets:steps', 't' .. name, ARGV[RK_OPEN_TENANT])
+        sets.touch(jobset, #ARGV[RK_OPEN_TENANT])
+    end
     for number = 1, 3 do
         local at = from + (number - 1) * RK_FOLLOW_UP_END
         if ARGV[at + RK_FOLLOW_UP_TOPIC] ~= '' then

@@ -31,7 +31,11 @@ function operations.open(topic, jobset)
         (not sets.outlasts_keep(jobset, now) or owners_of(jobset) == '') then
         replaced, jobset = jobset, nil
     end
-    if jobset and fingerprint ~= 0 and fingerprint ~= jobset.fingerprint then
+    local tenant = jobset and ARGV[RK_OPEN_TENANT] ~= '' and sets.tenant_of(topic, jobset.name) or ''
+    if tenant ~= '' and tenant ~= ARGV[RK_OPEN_TENANT] then
+        return refuse(RK_EEXIST, 'name', 'the job set belongs to another tenant')
+    elseif jobset and fingerprint ~= 0 and
+        not ARGV[RK_OPEN_MATCHES]:find(' ' .. text(jobset.fingerprint) .. ' ', 1, true) then
         return refuse(RK_EEXIST, 'name', 'the job set has other next steps')
     elseif jobset then
         return answer_of(0, jobset_show(jobset))
@@ -166,7 +170,8 @@ function operations.list(topic)
         from ~= '' and '(' .. from or '[' .. prefix, '(' .. prefix .. '\255', 'LIMIT', 0,
         filter == ANY and search == '' and limit or EXAMINED_MAX)
     for _, name in ipairs(names) do
-        local jobset = name:find(search, 1, true) and sets.load(topic, name)
+        local jobset = (name:find(search, 1, true) or sets.tenant_of(topic, name) == search) and
+            sets.load(topic, name)
         if jobset and (filter == ANY or filter == 1 + jobset.state or
             filter == FAILED and jobset.state == sets.COMPLETE and jobset.dead > 0) then
             answer[#answer + 1] = jobset_show(jobset, true)

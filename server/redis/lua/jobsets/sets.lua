@@ -6,7 +6,8 @@
 --   :sets:due         names by their deadline; the topic's sets_due is at most the first, or 0
 --   :sets:steps       the number of a step and the name -> the message, until it is sent;
 --                     `w` and the incarnation -> the name, while a step is unacked;
---                     `o` and the name -> the list of owners.lua, while the set is retained
+--                     `o` and the name -> the list of owners.lua, while the set is retained;
+--                     `t` and the name -> the set's tenant, if it has one
 --   :sets:rows:<n>    incarnation and ordinal -> ending, index, message ID, last attempt, and the
 --                     result or reason; the same field of a run's first row and `h` -> the run's
 --                     hashes, from format 11 on
@@ -63,6 +64,10 @@ function jobsets()
         end
         topic.loaded_sets[name] = jobset
         return jobset
+    end
+
+    function sets.tenant_of(topic, name)
+        return call('HGET', topic.base .. ':sets:steps', 't' .. name) or ''
     end
 
     -- `bytes` of a stored record, without loading it.
@@ -347,7 +352,7 @@ function jobsets()
         local topic, name = jobset.topic, jobset.name
         call('HDEL', topic.base .. ':sets', name)
         call('HDEL', topic.base .. ':sets:steps', '1' .. name, '2' .. name, '3' .. name,
-            'o' .. name, 'w' .. text(jobset.incarnation))
+            'o' .. name, 't' .. name, 'w' .. text(jobset.incarnation))
         call('ZREM', topic.base .. ':sets:names', name)
         call('ZREM', topic.base .. ':sets:due', name)
         sets.shelve(jobset, 0)

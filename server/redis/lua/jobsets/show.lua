@@ -11,6 +11,7 @@ local function jobset_show(jobset, is_read)
     line[RK_SET_MORE_SHRUNK] = jobset.shrunk
     line[RK_SET_MORE_IDLE_MS] = is_idle and math.max(now + jobset.ttl_ms - jobset.expires_at, 0) or 0
     line[RK_SET_MORE_ORIGIN] = jobset.origin or 0
+    line[RK_SET_MORE_TENANT] = jobsets().tenant_of(jobset.topic, jobset.name)
     return line
 end
 

@@ -16,6 +16,9 @@ end
 -- `a` holds the arguments of the request.
 local function is_limited(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_MAXMEMORY, 1, true) end
 
+-- Whether the request must store only what format 12 has.
+local function has_old_nodes(a) return a[RK_ARG_FEATURES]:find(RK_FEATURE_OLD_NODES, 1, true) end
+
 -- Tells the nodes that jobs have ended: the byte 1, and then how and their IDs between spaces. A
 -- purge sends the byte 2 and the topic's name instead. `revoked` is removed after a delivery.
 -- `pending` jobs have only changed, which is reported while `:waited` is '2'.

@@ -66,11 +66,12 @@ local function tables()
 
     local covered = {} -- bucket -> the expiry time of the last item that this script has set
 
-    -- An item without a name always has its own key.
-    function items.set(base, kind, name, value, ttl_ms)
+    -- An item without a name always has its own key. `neighbor` is the name whose bucket it shares,
+    -- if it has none of its own.
+    function items.set(base, kind, name, value, ttl_ms, neighbor)
         local key = base .. ':' .. kind .. ':' .. name
         if name == '' then return call('SET', key, value, 'PX', keep_ms(ttl_ms)) end
-        local bucket, sweeps = items.bucket(base, kind, name)
+        local bucket, sweeps = items.bucket(base, kind, neighbor or name)
         if items.write(bucket, name, value, now + ttl_ms, covered[bucket] == now + ttl_ms) then
             call('DEL', key)
             if sweeps then items.sweep(bucket) end

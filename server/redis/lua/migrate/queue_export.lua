@@ -32,7 +32,8 @@ if ARGV[RK_ARG_OP] == 'buckets' then
         local bucket = tenant_bucket(topic, name)
         page[i] = {[RK_BUCKET_OUT_TENANT] = name, [RK_BUCKET_OUT_USED] = bucket.used,
             [RK_BUCKET_OUT_AT] = bucket.at, [RK_BUCKET_OUT_PERIOD_MS] = bucket.period,
-            [RK_BUCKET_OUT_FILL_MS] = bucket.fill}
+            [RK_BUCKET_OUT_FILL_MS] = bucket.fill, [RK_BUCKET_OUT_COUNT] = bucket.count,
+            [RK_BUCKET_OUT_AGE_MS] = bucket.age}
     end
     return page
 end

@@ -23,7 +23,8 @@ end
 
 function import.bucket(topic)
     local bucket = {used = ARGV[RK_SAVED_BUCKET_USED] + 0, at = ARGV[RK_SAVED_BUCKET_AT] + 0,
-        period = ARGV[RK_SAVED_BUCKET_PERIOD_MS] + 0, fill = ARGV[RK_SAVED_BUCKET_FILL_MS] + 0}
+        period = ARGV[RK_SAVED_BUCKET_PERIOD_MS] + 0, fill = ARGV[RK_SAVED_BUCKET_FILL_MS] + 0,
+        count = ARGV[RK_SAVED_BUCKET_COUNT] + 0, age = ARGV[RK_SAVED_BUCKET_AGE_MS] + 0}
     extend(topic)
     if ARGV[RK_SAVED_BUCKET_IS_TENANT] == '0' then return topic_bucket_save(topic, bucket) end
     tenant_bucket_save(topic, ARGV[RK_SAVED_BUCKET_TENANT], bucket, 0)
@@ -97,7 +98,7 @@ function import.message(topic)
         timer_set(topic, m, m.expires_at)
     end
     if is_fresh(m) then m.settled = 'd' end -- its number is no time
-    if m.scope ~= '0' then call('HSET', topic.base .. ':unique', m.unique, id) end
+    if m.scope ~= '0' then unique_hold(topic, m, m.scope, m.unique) end
     call('HSET', topic.base .. ':msg', id, ARGV[RK_SAVED_BODY])
     attach(topic, m, true)
 end

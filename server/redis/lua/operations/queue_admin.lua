@@ -58,8 +58,40 @@ function admin.plan(topic)
     return answer_of(0)
 end
 
+-- queue.remove with `finished`. Its position has the cursor of a scan, and the number of the list.
+-- A record can only move from the first list to the second.
+local function records_remove(home, tenant)
+    local LISTS, SCAN_COUNT, REMOVED_MAX = {':pinned', ':ended'}, 4096, 256
+    local cursor, list = ARGV[RK_ADMIN_POSITION]:match('^s(%d+)%.(%d+)%.')
+    local count, limit = 0, math.min(ARGV[RK_ADMIN_LIMIT] + 0, REMOVED_MAX)
+    local pattern = ('?'):rep(15) .. tenant_tag(tenant) .. ' *'
+    cursor, list = cursor or '0', tonumber(list) or 1
+    local function position() return format('s%s.%d.0.0', cursor, list) end
+    while LISTS[list] do
+        local found =
+            call('ZSCAN', home.base .. LISTS[list], cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT)
+        for i = 1, #found[2], 2 do
+            local id = found[2][i]:match(' (%S+) ')
+            local job = job_load(home, id)
+            if job.tenant == tenant then
+                if count == limit then return answer_of(count, position()) end
+                if job.pinned then letters().forward(home, job.to, id_number(id)) end
+                job_forget(home, found[2][i])
+                count = count + 1
+            end
+        end
+        cursor = found[1]
+        if cursor ~= '0' then return answer_of(count, position()) end
+        list = list + 1
+    end
+    return answer_of(count, '')
+end
+
 function admin.remove(topic)
     local REMOVAL_LOOKS = 32 -- what a removal costs, so that Redis serves others in between
+    if ARGV[RK_ADMIN_FINISHED] == '1' then
+        return records_remove(topic, ARGV[RK_ADMIN_SELECTOR]:match('^tenant:(.*)'))
+    end
     if not topic.is_absent and ARGV[RK_ADMIN_DEAD] == '1' and not topic.is_dead then
         topic = topic_dead(topic)
     end
@@ -77,10 +109,10 @@ end
 
 -- A debounced job that the holder of the key waits for goes too.
 function admin.delete(topic)
-    local id = not topic.is_absent and unique_find(topic, ARGV[RK_ADMIN_KEY])
+    local id, rejection = requested_find(topic, ARGV[RK_ADMIN_KEY])
     local m = id and message_load(topic, id)
-    if not m then return refuse(RK_EGONE, 'unique_key', 'no message holds that key') end
-    local first = is_debounced(m) and message_load(topic, group_head(topic, m.group))
+    if not m then return rejection or refuse(RK_EGONE, 'unique_key', 'no message holds that key') end
+    local first = is_debounced(m) and message_load(topic, group_head(topic, m))
     if first and first.id ~= id and is_debounced(first) and (first.tenant or '') == (m.tenant or '')
     then
         message_delete(topic, first)
@@ -187,7 +219,7 @@ end
 
 local function limits_drop(topic)
     controls().drop(topic)
-    topic_bucket_save(topic, {used = 0, at = 0, period = 0, fill = 0})
+    topic_bucket_save(topic, {used = 0, at = 0, period = 0, fill = 0, count = 0, age = 0})
     call('UNLINK', topic.base .. ':tenants:used', topic.base .. ':rate:',
         unpack(buckets_of(topic, 'rate')))
 end
@@ -235,7 +267,7 @@ local function grows()
     local tenant = name:match('^tenant:(.*)')
     return call('HEXISTS', topic.base .. ':controls', name) == 0 and
         not (tenant and topic.tenants and topic.tenants.find(topic, tenant)) and
-        not (not tenant and group_head(topic, name:match('^group:(.*)')))
+        not (not tenant and group_head(topic, {group = name:match('^group:(.*)')}))
 end
 
 local function main()

@@ -36,6 +36,7 @@ local function job_taken(topic, m, consumer)
         job = {topic = topic.name, published = text(published_ms(home, m)),
             progress = job and job.progress}
     end
+    job_note_tenant(job, m)
     job.attempts, job.taken, job.consumer = text(m.attempt), now_text, consumer
     if topic.keep_ms ~= 0 then job.keep_ms = text(topic.keep_ms) end
     job_save(home, m.id, job)
@@ -86,6 +87,7 @@ local function hand_out(topic, m, visibility_ms)
     end
     if has_details then m.first_at = m.first_at or now end
     m.place, m.state = '-', 'F'
+    blocking_change(topic, m, 1)
     visibility_set(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id, format('attempt=%.0f until=%.0f consumer=', m.attempt,
         now + visibility_ms) .. consumer)
@@ -123,10 +125,10 @@ end
 
 -- core/state/queues/operations/queues_deliver.c has the same function.
 local function next_in_group(topic, m)
-    if m.group == '' or m.group:byte() == 0 or topic.tenants and topic.tenants.has_limits(topic) then
+    if m.group == '' or is_hidden(m.group) or topic.tenants and topic.tenants.has_limits(topic) then
         return nil
     end
-    local id = group_head(topic, m.group, group_member(m))
+    local id = group_head(topic, m, group_member(m))
     local after = id and message_load(topic, id)
     return after and after.state == 'R' and (after.expires_at == 0 or now < after.expires_at) and
         ((topic.controls_bytes or 0) == 0 or

@@ -7,32 +7,42 @@
 --- @include "topic/queue_overview.lua"
 --- @include "topic/queue_unique.lua"
 
--- Since when there is a message that could have been handed out, in ms; 0: there is none. What
--- came back, then the first of each place that is as it was published.
+-- Since when a message could have been delivered, in ms; 0: none is ready. It examines those that
+-- came back, and then the first of each place that is as it was published. The second result is the
+-- longest wait for a tenant's own limit: {tenant, limit, since}.
 local function waits_since(topic)
     local LOOKS = 16 -- for the oldest, in each place
-    if topic.poppable == 0 then return 0 end
-    local since, least = topic.base .. ':since', now
+    local since, least, limited = topic.base .. ':since', now, {tenant = '', limit = '', since = now}
+    if topic.poppable == 0 then return 0, limited end
+    -- Returns whether the message waits only for a consumer.
+    local function note(m, at)
+        if is_tenant_paused(topic, m) then return false end
+        local limit = topic.tenants and topic.tenants.limit_reached(topic, m.tenant)
+        if not limit then
+            least = math.min(least, at)
+        elseif at < limited.since then
+            limited = {tenant = m.tenant or '', limit = limit, since = at}
+        end
+        return not limit
+    end
     local oldest = call('ZRANGE', since, 0, LOOKS - 1, 'WITHSCORES')
     for i = 1, #oldest, 2 do
         local m = message_load(topic, oldest[i])
         if not m or m.place == '-' then -- handed out by a node of an earlier version
             begin()
             call('ZREM', since, oldest[i])
-        elseif not is_tenant_paused(topic, m) then
-            least = math.min(least, oldest[i + 1])
+        elseif note(m, oldest[i + 1] + 0) then
             break
         end
     end
-    local next_one = (topic.pauses or 0) ~= 0 and topic.tenants and topic.tenants.upcoming(topic)
-    if next_one then least = math.min(least, call('ZSCORE', since, next_one) or now) end
+    for _, id in ipairs(topic.tenants and topic.tenants.upcoming(topic) or {}) do
+        note(message_load(topic, id), (call('ZSCORE', since, id) or now) + 0)
+    end
     local function look(ids)
         for _, id in ipairs(ids) do
             local m = message_load(topic, id)
             if m and m.place ~= '-' and is_fresh(m) then
-                if m.number < CLOCK_MIN then return end
-                least = math.min(least, m.number - m.lead + EPOCH_MS)
-                return
+                return m.number >= CLOCK_MIN and note(m, m.number - m.lead + EPOCH_MS)
             end
         end
     end
@@ -40,7 +50,7 @@ local function waits_since(topic)
         look(call('LRANGE', list_of(topic, level + 0), 0, LOOKS - 1))
     end
     look(call('ZRANGE', topic.base .. ':back', 0, LOOKS - 1))
-    return least
+    return least, limited
 end
 
 -- Where a message of that topic may stand: there, in the topic to which it was redriven, or among
@@ -107,7 +117,10 @@ local function info(topic)
     out[RK_INFO_BYTES], out[RK_INFO_PUBLISHED] = topic.bytes, topic.published
     out[RK_INFO_DELIVERED], out[RK_INFO_ACKED] = topic.delivered, topic.acked
     out[RK_INFO_FAILED], out[RK_INFO_EXPIRED] = topic.failed, topic.expired
-    out[RK_INFO_PAUSED], out[RK_INFO_SINCE] = topic.paused, waits_since(topic)
+    local since, limited = waits_since(topic)
+    out[RK_INFO_PAUSED], out[RK_INFO_SINCE] = topic.paused, since
+    out[RK_INFO_LIMITED_TENANT], out[RK_INFO_LIMIT] = limited.tenant, limited.limit
+    out[RK_INFO_LIMITED_SINCE] = limited.since
     out[RK_INFO_OUTBOX], out[RK_INFO_OUTBOX_BYTES] = topic.outbox or 0, topic.outbox_bytes or 0
     out[RK_INFO_UNROUTED], out[RK_INFO_DEAD_TOPIC] = topic.unrouted or 0, topic.dead_topic or ''
     out[RK_INFO_SUBSCRIPTIONS] = topic.subscriptions or 0
@@ -129,7 +142,8 @@ local function show(topic, m)
     local due_at = m.state ~= 'R' and call('ZSCORE', topic.base .. ':due', m.id) or 0
     return {m.id, m.attempt, m.priority, m.group, body_load(topic, m),
         m.tenant or '', m.state, published_ms(job_home(topic, m), m), due_at + 0, 0, 0,
-        is_suspect(topic, m) and 1 or 0, 0, m.failures}
+        is_suspect(topic, m) and 1 or 0, 0, m.failures,
+        m.unique:byte() ~= 0 and key_name(m.unique) or ''}
 end
 
 -- The ids of a page, and the last id that was examined if more follow.
@@ -206,7 +220,7 @@ local function peek(topic)
 end
 
 local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'consumer', 'taken',
-    'ended', 'progress', 'result', 'tries', 'keep_ms'}
+    'ended', 'progress', 'result', 'tries', 'keep_ms', 'tenant'}
 
 local function job_read(home, id)
     local job = job_load(home, id)
@@ -225,7 +239,7 @@ local function job_now(home, topic, m, job)
     local states = {R = topic.is_dead and 'dead' or 'ready', D = 'delayed', F = 'in_flight'}
     -- Handed out since by a node of 0.1.0, which did not say to whom.
     if m.attempt ~= job.attempts then job.consumer, job.taken = '', 0 end
-    job.topic, job.state = topic.name, states[m.state]
+    job.topic, job.state, job.tenant = topic.name, states[m.state], m.tenant or ''
     job.attempts, job.failures, job.published = m.attempt, m.failures, published_ms(home, m)
     job.reason = header_of(body_load(topic, m), REASON) or ''
 end
@@ -242,7 +256,9 @@ end
 local function job_show(home, id, key)
     local topic, m
     if key ~= '' then
-        id = not home.is_absent and unique_find(home, key)
+        local rejection
+        id, rejection = requested_find(home, key)
+        if rejection then return rejection end
         m = id and message_load(home, id)
         if m then home = job_home(home, m) end
     end
@@ -262,6 +278,7 @@ local function job_show(home, id, key)
         [RK_JOB_OUT_CONSUMER] = job.consumer, [RK_JOB_OUT_TAKEN] = job.taken,
         [RK_JOB_OUT_ENDED] = job.ended, [RK_JOB_OUT_PROGRESS] = job.progress,
         [RK_JOB_OUT_RESULT] = job.result, [RK_JOB_OUT_ID] = key ~= '' and id or '',
+        [RK_JOB_OUT_TENANT] = job.tenant,
     })
     for i, try in ipairs(job.tries ~= '' and cmsgpack.unpack(job.tries) or {}) do
         answer[RK_JOB_OUT_END + i] = try
@@ -288,6 +305,7 @@ local function letter_show(topic, id)
         [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
         [RK_JOB_OUT_CONSUMER] = '', [RK_JOB_OUT_TAKEN] = 0, [RK_JOB_OUT_ENDED] = job.ended,
         [RK_JOB_OUT_PROGRESS] = '', [RK_JOB_OUT_RESULT] = '', [RK_JOB_OUT_ID] = m.id,
+        [RK_JOB_OUT_TENANT] = m.tenant or '',
     })
 end
 
@@ -317,7 +335,7 @@ local function finished(home)
                 [RK_ENDED_OUT_ID] = id, [RK_ENDED_OUT_STATE] = job.state,
                 [RK_ENDED_OUT_ATTEMPTS] = job.attempts, [RK_ENDED_OUT_PUBLISHED] = job.published,
                 [RK_ENDED_OUT_CONSUMER] = job.consumer, [RK_ENDED_OUT_TAKEN] = job.taken,
-                [RK_ENDED_OUT_AT] = job.ended,
+                [RK_ENDED_OUT_AT] = job.ended, [RK_ENDED_OUT_TENANT] = job.tenant,
                 [RK_ENDED_OUT_RESULT] = is_small and job.result or '',
             }
         end

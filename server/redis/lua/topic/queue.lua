@@ -20,7 +20,7 @@
 --- @include "lib/memory.lua"
 --- @include "lib/message_state.lua"
 --- @include "topic/queue_expiry.lua"
---- @include "lib/tables.lua"
+--- @include "lib/keys.lua"
 --- @include "lib/queue_reserve.lua"
 --- @include "lib/waiters.lua"
 local DUE_MAX = 256    -- timers carried out by one call

@@ -62,7 +62,7 @@ function controls()
     -- Offers the first message of a group for delivery, or withdraws it.
     local function group_follow(topic, group, by)
         add(topic, 'paused_groups', by)
-        local id = group_head(topic, group)
+        local id = group_head(topic, {group = group})
         local m = id and message_load(topic, id)
         if not m or m.state ~= 'R' then return end
         if by > 0 then ready_remove(topic, m) else ready_insert(topic, m) end

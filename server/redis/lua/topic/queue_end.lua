@@ -102,7 +102,7 @@ local function endings()
         if topic.is_absent or not is_unused(topic) or has_moved_messages(topic) then return false end
         local keys = message_keys(topic)
         for _, part in ipairs({'info', 'summary', 'outbox:due', 'tenants', 'tenants:size',
-            'tenants:ready', 'tenants:next', 'tenants:held', 'tenants:due'}) do
+            'tenants:ready', 'tenants:next', 'tenants:held', 'tenants:due', 'tenants:order'}) do
             keys[#keys + 1] = topic.base .. ':' .. part
         end
         call('UNLINK', unpack(keys))

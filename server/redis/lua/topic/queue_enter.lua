@@ -15,18 +15,17 @@ local function id_next(topic, is_fan_out)
     return id_format(head, crc + 0, bits + 0, bit_count + 0, topic.number + fan_out_bit, topic.last)
 end
 
-local function window_keep(topic, kind, name, id)
+local function window_keep(topic, kind, key, tenant, id)
     if topic.dedup_ms == 0 then return end
-    tables().set(topic.base, kind, name, text(now + topic.dedup_ms) .. ' ' .. id,
-        topic.dedup_ms)
+    window_write(ARGV, topic.base, kind, key, tenant, id, topic.dedup_ms)
 end
 
 -- The id of the first message that this one repeats. Subscribers check unique keys themselves.
 local function repeated(topic, input)
     if input.first and input.first.id then return input.first.id end -- by its key in a set
-    local id = input.publish_id ~= '' and window_find(topic, 'id', input.publish_id)
+    local id = input.publish_id ~= '' and window_find(topic, 'id', input.publish_id, input.tenant)
     if not id and input.scope ~= '0' and not topic.routed and not input.debounce then
-        id = unique_find(topic, input.unique)
+        id = unique_find(topic, input.unique, input.tenant)
     end
     return id
 end
@@ -44,7 +43,7 @@ end
 -- The job that a message replaces, if any. core/api/contracts/debounce.h has the rules.
 local function replaced_by(topic, input)
     local m = input.debounce and not topic.routed and
-        debounce_holder(topic, input.group, input.tenant)
+        debounce_holder(topic, input.unique, input.tenant)
     return m and m.state ~= 'F' and m
 end
 
@@ -80,14 +79,28 @@ local function replace(topic, m, input)
 end
 
 -- A new debounced job takes its key from whatever has it.
-local function key_take(topic, key)
-    local id = held_by(topic, key)
+local function key_take(topic, key, tenant)
+    local id = held_by(topic, key, tenant)
     if id then
         local place, m = find(topic, id)
         unique_release(place, m)
         message_save(place, m)
     end
-    if window_find(topic, 'window', key) then tables().set(topic.base, 'window', key, '0 ', 1) end
+    if window_find(topic, 'window', key, tenant) then
+        window_write(ARGV, topic.base, 'window', key, tenant, '', 0)
+    end
+end
+
+-- The hidden group of a new debounced job, as in rk_debounce_group.
+local function debounce_group(topic, input)
+    local SEARCHED_MAX, shared = 64, input.group -- RK_GROUP_SEARCHED_MAX
+    if input.tenant == '' or has_old_nodes(ARGV) then return shared end
+    local ids = members_after(topic.base .. ':groups', group_prefix(shared), 0, SEARCHED_MAX)
+    for _, id in ipairs(ids) do
+        if message_load(topic, id).tenant == input.tenant then return shared end
+    end
+    local holder = ids[SEARCHED_MAX] and debounce_holder(topic, input.unique, input.tenant)
+    return holder and holder.group == shared and shared or '\255' .. input.unique
 end
 
 local function enter(topic, input)
@@ -113,14 +126,16 @@ local function enter(topic, input)
     if input.tenant ~= '' or input.source then
         m.tenant, m.source = input.tenant, input.source or ''
     end
-    if input.debounce then key_take(topic, input.unique) end
+    if input.debounce then
+        m.group = debounce_group(topic, input)
+        key_take(topic, input.unique, input.tenant)
+    end
     timer_start(topic, m, input)
     m.job_digest = input.source and input.scope ~= '0' and letters().digest_for(topic, input.unique)
     if input.scope == SCOPE_WINDOW then
-        window_keep(topic, 'window', input.unique, m.id)
+        window_keep(topic, 'window', input.unique, input.tenant, m.id)
     elseif input.scope ~= '0' and not m.job_digest then
-        m.scope, m.unique = input.scope, input.unique
-        call('HSET', topic.base .. ':unique', m.unique, m.id)
+        unique_hold(topic, m, input.scope, input.unique)
     end
     call('HSET', topic.base .. ':msg', m.id, input.body)
     attach(topic, m, true)
@@ -143,8 +158,8 @@ local function publish_one(topic, input)
     local old = not id and input.debounce and replaced_by(topic, input)
     id = id or old and replace(topic, old, input) or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
-    if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id) then
-        window_keep(topic, 'id', input.publish_id, id)
+    if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id, input.tenant) then
+        window_keep(topic, 'id', input.publish_id, input.tenant, id)
     end
     return id, is_duplicate, old
 end

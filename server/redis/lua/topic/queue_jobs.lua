@@ -184,6 +184,16 @@ local function jobs_evict(home, bytes, kept, ended_by)
     return is_recent or count >= JOBS_EVICT_MAX
 end
 
+-- Six digits that follow the number in the line of a tenant's job. A scan finds those lines without
+-- reading the records.
+local function tenant_tag(tenant)
+    return format('%06d', tonumber(redis.sha1hex(tenant):sub(1, 7), 16) % 1000000)
+end
+
+local function job_note_tenant(job, m)
+    if (m.tenant or '') ~= '' then job.tenant = m.tenant end
+end
+
 -- how is done, dead or removed. What is over goes by itself, as do the lines of all when the last
 -- is. The record stays for at least least_ms, if given, and can then end again.
 local function job_close(home, id, job, how, at, least_ms)
@@ -195,13 +205,15 @@ local function job_close(home, id, job, how, at, least_ms)
         return
     end
     local bytes = JOB_BYTES
-    for _, field in ipairs({'topic', 'consumer', 'tries', 'reason', 'progress', 'result'}) do
+    for _, field in ipairs({'topic', 'consumer', 'tries', 'reason', 'progress', 'result', 'tenant'})
+    do
         bytes = bytes + math.ceil(#(job[field] or '') / 16) * 16
     end
     jobs_expire(home, 64)
     add(home, 'jobs', 1)
     if not job.pinned then add(home, 'jobs_bytes', bytes) end
-    local own_line = format('%015.0f %s %.0f', home.jobs, id, bytes)
+    local own_line = format('%015.0f%s %s %.0f', home.jobs, job.tenant and tenant_tag(job.tenant) or '',
+        id, bytes)
     job.state, job.ended, job.line = how, text(at), least_ms and own_line
     if not job.has_key then
         call('HDEL', home.base .. ':running', id)
@@ -219,10 +231,15 @@ local function job_close(home, id, job, how, at, least_ms)
 end
 
 -- See core/api/contracts/debounce.h.
-local function is_debounced(m) return m.group:byte() == 0 and (m.source or '') == '' end
+local function is_debounced(m) return is_hidden(m.group) and (m.source or '') == '' end
 
 -- Whether the topic that made the message has its unique key, rather than the one it stands in.
 local function has_key_at_home(m) return m.home ~= '' and not is_debounced(m) end
+
+local function unique_hold(topic, m, scope, key)
+    m.scope, m.unique = scope, key_stored(ARGV, key, m.tenant)
+    call('HSET', topic.base .. ':unique', m.unique, m.id)
+end
 
 local function unique_release(topic, m)
     if m.scope == '0' then return end
@@ -252,7 +269,10 @@ end
 -- arguments are those of job_close.
 local function job_end(topic, m, how, at, job, least_ms)
     if job == nil then job = job_of(topic, m) end
-    if job then job_close(job_home(topic, m), m.id, job, how, at, least_ms) end
+    if job then
+        job_note_tenant(job, m)
+        job_close(job_home(topic, m), m.id, job, how, at, least_ms)
+    end
     unique_release(topic, m)
     local root = topic.is_dead and topic_open(strip(topic.base), false) or topic
     if root.jobsets then root.jobsets.count(root, topic, m, how, at) end

@@ -109,7 +109,7 @@ function letters()
     end
 
     local function key_to_keep(m, body, moves_on)
-        if (m.source or '') == '' then return not has_key_at_home(m) and m.unique or '' end
+        if (m.source or '') == '' then return not has_key_at_home(m) and key_name(m.unique) or '' end
         return moves_on and '' or kept_key(values_of(body))
     end
 
@@ -135,7 +135,7 @@ function letters()
 
     -- The same after the last delivery has timed out, unless the message is overdue.
     function letter.time_out(topic, m, at)
-        if not m.timeouts or m.group == '' or group_head(topic, m.group) == m.id then
+        if not m.timeouts or m.group == '' or group_head(topic, m) == m.id then
             return letter.bury(topic, m, at)
         end
         timer_set(topic, m, at + OVERDUE_CHECK_MS) -- detach ends the wait
@@ -225,11 +225,18 @@ function letters()
 
     -- --- evicted records
 
+    -- The letters of evicted jobs up to that number may be in the dead_topic `to`.
+    function letter.forward(home, to, number)
+        local key = home.base .. ':forwardings'
+        call('HSET', key, to, text(math.max(number, (call('HGET', key, to) or 0) + 0)))
+        call('PEXPIRE', key, keep_ms(DEAD_JOB_MS))
+    end
+
     -- Evicts up to `count` of the oldest pinned records, while they pass the optional test, and
     -- leaves forwardings for them. True: more may follow.
     function letter.evict(home, count, is_spare)
         if count < 1 then return false end
-        local key, last, evicted = home.base .. ':forwardings', {}, 0
+        local last, evicted = {}, 0
         local most = math.min(math.floor(count), JOBS_EVICT_MAX)
         for _, line in ipairs(call('ZRANGE', home.base .. ':pinned', 0, most - 1)) do
             local id = line:match(' (%S+) ')
@@ -240,10 +247,7 @@ function letters()
             job_forget(home, line)
             evicted = evicted + 1
         end
-        for to, number in pairs(last) do
-            call('HSET', key, to, text(math.max(number, (call('HGET', key, to) or 0) + 0)))
-            call('PEXPIRE', key, keep_ms(DEAD_JOB_MS))
-        end
+        for to, number in pairs(last) do letter.forward(home, to, number) end
         return evicted == JOBS_EVICT_MAX
     end
 
@@ -455,11 +459,10 @@ function letters()
         if other then
             unique_release(topic, other)
             message_save(topic, other)
-        elseif key_find(topic, key) then
+        elseif key_find(topic, key, m.tenant) then
             return
         end
-        m.scope, m.unique = ACKED, key
-        call('HSET', topic.base .. ':unique', key, m.id)
+        unique_hold(topic, m, ACKED, key)
         message_save(topic, m)
     end
 
@@ -488,9 +491,8 @@ function letters()
             body, key = with_headers(body, obsolete_headers(values)), kept_key(values)
         end
         if key ~= '' and m.home == '' and m.scope == '0' and to.base == strip(from.base) and
-            not key_find(to, key) then
-            m.scope, m.unique = ACKED, key
-            call('HSET', to.base .. ':unique', key, m.id)
+            not key_find(to, key, m.tenant) then
+            unique_hold(to, m, ACKED, key)
         end
         call('HSET', to.base .. ':msg', m.id, body)
         if m.tenant or m.body or body ~= stored then m.cost = cost_of(m, body) end
@@ -525,7 +527,7 @@ function letters()
     -- Subscribers get an ordinary copy of a dead letter.
     function letter.make_plain(input)
         input.body, input.scope, input.unique = with_headers(input.body, {{LETTER}}), '0', ''
-        if input.group:byte() == 0 then input.group = '' end
+        if is_hidden(input.group) then input.group = '' end
         input.cost = cost_of(input, input.body)
     end
 

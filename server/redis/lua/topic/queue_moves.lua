@@ -8,6 +8,7 @@
 
 local function count_state(topic, m, by)
     if m.state == 'D' then add(topic, 'delayed', by) end
+    if m.state ~= 'R' then blocking_change(topic, m, by) end
     if topic.tenants then topic.tenants.count_state(topic, m, by) end
 end
 
@@ -22,7 +23,12 @@ local function attach(topic, m, is_newest)
         if m.tenant ~= '' then fairness().enable(topic) end
     end
     if topic.tenants then topic.tenants.count(topic, m, 1) end
-    if m.group ~= '' then call('ZADD', topic.base .. ':groups', 0, group_member(m)) end
+    if m.group ~= '' then
+        if not topic.unindexed and not has_old_nodes(ARGV) then
+            set(topic, 'unindexed', call('EXISTS', topic.base .. ':groups') * (m.order - 1))
+        end
+        call('ZADD', topic.base .. ':groups', 0, group_member(m))
+    end
     call('ZADD', topic.base .. ':order', text(m.order), m.id)
     add(topic, 'count', 1)
     add(topic, 'bytes', m.cost)
@@ -52,7 +58,7 @@ local function detach(topic, m)
     if m.state == 'F' then call('HDEL', topic.flight, m.id) end
     if m.group == '' then return end
     call('ZREM', topic.base .. ':groups', group_member(m))
-    local head = group_head(topic, m.group)
+    local head = group_head(topic, m)
     local after = head and message_load(topic, head)
     if after and after.state == 'R' and after.place == '-' and not is_group_paused(topic, m.group)
     then
@@ -105,17 +111,23 @@ local function message_delete(topic, m)
     discard(topic, m)
 end
 
--- The holder of the key of a hidden group, if it is a debounced job of that tenant.
-local function debounce_holder(topic, group, tenant)
-    local id = call('HGET', topic.base .. ':unique', group:sub(2))
-    local m = id and message_load(topic, id)
-    return m and m.group == group and is_debounced(m) and (m.tenant or '') == (tenant or '') and m
+-- The holder of the key, if it is a debounced job of that tenant.
+local function debounce_holder(topic, key, tenant)
+    tenant = tenant or ''
+    local ids = call('HMGET', topic.base .. ':unique', key .. '\0' .. tenant, key)
+    for i = 1, 2 do
+        local m = ids[i] and message_load(topic, ids[i])
+        if m and is_debounced(m) and m.group:sub(2) == key and (m.tenant or '') == tenant then
+            return m
+        end
+    end
+    return nil
 end
 
 -- The job that has superseded this one, if it is debounced.
 local function successor_of(topic, m)
     local holder = is_debounced(m) and not topic.is_dead and
-        debounce_holder(topic, m.group, m.tenant)
+        debounce_holder(topic, m.group:sub(2), m.tenant)
     return holder and holder.id ~= m.id and holder
 end
 

@@ -49,10 +49,51 @@ end
 
 -- Why the message blocks its group, or nil.
 local function blockage_of(topic, m)
-    if m.group == '' or m.group:byte() == 0 or group_head(topic, m.group) ~= m.id then return nil end
+    if m.group == '' or is_hidden(m.group) or group_head(topic, m) ~= m.id then return nil end
     if m.state == 'F' then return 'in_flight' end
     if is_group_paused(topic, m.group) or is_tenant_paused(topic, m) then return 'paused' end
     return m.state == 'D' and 'delayed' or nil
+end
+
+-- The names of the topic's pauses, or nil if there are too many to follow.
+local function pauses_of(topic)
+    local PAUSES_MAX, CONTROLS_MAX = 32, 1024 -- RK_INDEXED_PAUSES_MAX, RK_INDEXED_CONTROLS_MAX
+    local key, names = topic.base .. ':controls', {}
+    if (topic.pauses or 0) == 0 then return names end
+    if topic.pauses > PAUSES_MAX or call('HLEN', key) > CONTROLS_MAX then return nil end
+    local fields = call('HGETALL', key)
+    for i = 1, #fields, 2 do
+        if fields[i + 1]:find(' 1 %d+$') then names[#names + 1] = fields[i] end
+    end
+    return names
+end
+
+-- The next IDs and orders of the messages that are delayed, in flight or paused, and of some others.
+local function blocking_after(topic, pauses, after)
+    if not pauses or after < (topic.unindexed or math.huge) then
+        return scored_after(topic.base .. ':order', after)
+    end
+    local found, horizon = {}, math.huge
+    local function merge(ids, orders)
+        for i, order in ipairs(orders) do found[order] = ids[i] end
+        horizon = math.min(horizon, orders[CANDIDATES_MAX] or horizon)
+    end
+    merge(scored_after(topic.base .. ':blocking', after))
+    for _, name in ipairs(pauses) do
+        local group = name:match('^group:(.*)')
+        if group then
+            merge(members_after(topic.base .. ':groups', group_prefix(group), 0, 1))
+        else
+            merge(tenant_after(topic, name:match('^tenant:(.*)'), after))
+        end
+    end
+    local ids, orders = {}, {}
+    for order in pairs(found) do
+        if order > after and order <= horizon then orders[#orders + 1] = order end
+    end
+    table.sort(orders)
+    for i, order in ipairs(orders) do ids[i] = found[order] end
+    return ids, orders
 end
 
 -- The answer goes on with the position or '', and the lines.
@@ -61,8 +102,10 @@ local function groups_show(topic)
     local key, answer = topic.base .. ':groups', answer_of('')
     local selection = selection_begin('', (topic.pauses or 0) ~= 0 and '' or 'DF',
         ARGV[RK_OVERVIEW_AFTER], call('EXISTS', key) == 1 and topic)
+    local pauses = pauses_of(topic)
+    selection.candidates = function(after) return blocking_after(topic, pauses, after) end
     selection_walk(selection, 1, topic, function(m)
-        local state, prefix = blockage_of(topic, m), '[' .. format('%04d', #m.group) .. m.group
+        local state, prefix = blockage_of(topic, m), '[' .. group_prefix(m.group)
         if not state then return VISIT_LOOKS end
         if #answer == RK_RESULT_END + ARGV[RK_OVERVIEW_LIMIT] then return false end
         answer[#answer + 1] = {

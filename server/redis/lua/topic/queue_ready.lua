@@ -147,16 +147,44 @@ local function ready_first(topic)
     return best
 end
 
--- The ID of the first message of a group, or of the first after that member.
-local function group_head(topic, group, after)
-    local prefix = format('%04d', #group) .. group
+-- `:groups` and `:tenants:order` are sorted by their members: a prefix, the order and the ID.
+local function member_of(prefix, m) return prefix .. format('%016.0f', m.order) .. m.id end
+
+-- The IDs and orders of the next members with that prefix.
+local function members_after(key, prefix, after, limit)
+    local ids, orders = {}, {}
+    for i, member in ipairs(call('ZRANGEBYLEX', key, '[' .. prefix .. format('%016.0f', after + 1),
+        '[' .. prefix .. '\255', 'LIMIT', 0, limit))
+    do
+        ids[i], orders[i] = member:sub(#prefix + 17), member:sub(#prefix + 1, #prefix + 16) + 0
+    end
+    return ids, orders
+end
+
+-- See core/api/contracts/debounce.h for the two marks.
+local function is_hidden(group) return group:byte() == 0 or group:byte() == 255 end
+
+local function group_prefix(group, tenant)
+    if group:byte() == 255 then group = group .. '\0' .. (tenant or '') end
+    return format('%04d', #group) .. group
+end
+
+local function group_member(m) return member_of(group_prefix(m.group, m.tenant), m) end
+
+-- The ID of the first message in the group of m, or of the first after that member.
+local function group_head(topic, m, after)
+    local prefix = group_prefix(m.group, m.tenant)
     local member = call('ZRANGEBYLEX', topic.base .. ':groups',
         after and '(' .. after or '[' .. prefix, '[' .. prefix .. '\255', 'LIMIT', 0, 1)[1]
     return member and member:sub(#prefix + 17)
 end
 
-local function group_member(m)
-    return format('%04d', #m.group) .. m.group .. format('%016.0f', m.order) .. m.id
+-- `:blocking` has the messages of visible groups that are delayed or in flight, by their order.
+-- Those up to the topic's `unindexed` may be missing, and all while it lacks that field.
+local function blocking_change(topic, m, by)
+    if not topic.unindexed or m.group == '' or is_hidden(m.group) then return end
+    if by < 0 then return call('ZREM', topic.base .. ':blocking', m.id) end
+    call('ZADD', topic.base .. ':blocking', text(m.order), m.id)
 end
 
 local function is_group_paused(topic, group)
@@ -166,5 +194,5 @@ end
 
 local function is_poppable(topic, m)
     return m.state == 'R' and
-        (m.group == '' or group_head(topic, m.group) == m.id and not is_group_paused(topic, m.group))
+        (m.group == '' or group_head(topic, m) == m.id and not is_group_paused(topic, m.group))
 end

@@ -77,7 +77,7 @@ end
 local function message_keys(topic)
     local keys = {topic.base, topic.flight}
     for _, part in ipairs({'msg', 'state', 'due', 'order', 'back', 'groups', 'unique', 'since',
-        'letters', 'reserve'}) do
+        'letters', 'reserve', 'blocking'}) do
         keys[#keys + 1] = topic.base .. ':' .. part
     end
     for priority = 1, 9 do keys[#keys + 1] = topic.base .. ':p' .. priority end

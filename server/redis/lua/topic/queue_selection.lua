@@ -2,6 +2,7 @@
 -- core/api/contracts/selection.h has the rules. Such messages are never packed, so `:order` and
 -- `:state` have all of them.
 --- @include "topic/queue_controls.lua"
+local CANDIDATES_MAX = 128 -- that are read at once
 
 -- selector: see rk_control_name. state: R, D, F, or '' for any. Without a position, it starts with
 -- all that the topics have now. Each topic may be nil.
@@ -19,23 +20,33 @@ local function selection_begin(selector, state, position, first, second)
     return selection
 end
 
--- The IDs and orders of the next messages that may match.
-local function candidates_of(selection, topic, after)
-    local BATCH, ids, orders = 128, {}, {}
-    if selection.group then
-        local prefix = format('%04d', #selection.group) .. selection.group
-        for i, member in ipairs(call('ZRANGEBYLEX', topic.base .. ':groups',
-            '[' .. prefix .. format('%016.0f', after + 1), '[' .. prefix .. '\255',
-            'LIMIT', 0, BATCH))
-        do
-            ids[i], orders[i] = member:sub(#prefix + 17), member:sub(#prefix + 1, #prefix + 16) + 0
-        end
-    elseif not selection.tenant or topic.tenants and topic.tenants.find(topic, selection.tenant) then
-        local found = call('ZRANGEBYSCORE', topic.base .. ':order', '(' .. text(after), '+inf',
-            'WITHSCORES', 'LIMIT', 0, BATCH)
-        for i = 1, #found / 2 do ids[i], orders[i] = found[2 * i - 1], found[2 * i] + 0 end
-    end
+-- The next IDs and orders of a sorted set whose scores are orders.
+local function scored_after(key, after)
+    local ids, orders = {}, {}
+    local found = call('ZRANGEBYSCORE', key, '(' .. text(after), '+inf', 'WITHSCORES', 'LIMIT', 0,
+        CANDIDATES_MAX)
+    for i = 1, #found / 2 do ids[i], orders[i] = found[2 * i - 1], found[2 * i] + 0 end
     return ids, orders
+end
+
+-- The same for a tenant's messages. While its index lacks some, all messages are candidates.
+local function tenant_after(topic, name, after)
+    local tenant = topic.tenants and topic.tenants.find(topic, name)
+    if not tenant then return {}, {} end
+    local key, prefix = topic.base .. ':tenants:order', name .. '\0'
+    if call('ZLEXCOUNT', key, '[' .. prefix, '[' .. prefix .. '\255') ~= tenant.count then
+        return scored_after(topic.base .. ':order', after)
+    end
+    return members_after(key, prefix, after, CANDIDATES_MAX)
+end
+
+-- The IDs and orders of the next messages that may match. A selection without a selector has its
+-- own function for that.
+local function candidates_of(selection, topic, after)
+    if selection.tenant then return tenant_after(topic, selection.tenant, after) end
+    if not selection.group then return selection.candidates(after) end
+    return members_after(topic.base .. ':groups', group_prefix(selection.group), after,
+        CANDIDATES_MAX)
 end
 
 -- The message, if it matches. `stored` is its entry in `:state`, which rules most out cheaply.

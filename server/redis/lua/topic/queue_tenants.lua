@@ -4,6 +4,7 @@
 --   :tenants         name -> messages, delayed, in flight, bytes, the turn at which it was created,
 --                    then priority:turn for each priority at which it was served
 --   :tenants:size    names by their negated message count
+--   :tenants:order   the messages of named tenants, except those from before format 13
 --   :tenants:ready   deliverable messages of named tenants. The others stay in the topic's lists.
 --   :tenants:next    tenants with deliverable messages, by priority and turn
 --   :tenants:held    the same for those at a limit
@@ -87,8 +88,12 @@ function fairness()
         local limits = topic.plans + topic.pauses ~= 0 and tenant.name ~= '' and
             controls().get(topic, 'tenant:' .. tenant.name) or
             {in_flight_max = 0, max = 0, paused = 0}
-        if limits.in_flight_max == 0 then limits.in_flight_max = topic.tenant_in_flight_max end
+        if limits.in_flight_max == 0 then
+            limits.in_flight_max, limits.in_flight_name = topic.tenant_in_flight_max,
+                'tenant_in_flight_max'
+        end
         if limits.max == 0 then
+            limits.rate_name = 'tenant_rate_max'
             limits.max, limits.period = topic.tenant_rate_max, topic.tenant_rate_period_ms
         end
         tenant.limits = limits
@@ -156,7 +161,7 @@ function fairness()
     function tenants.purge(topic)
         local all = key(topic, '')
         call('UNLINK', all, all .. ':size', all .. ':ready', all .. ':next', all .. ':held',
-            all .. ':due')
+            all .. ':due', all .. ':order')
         topic.loaded, topic.unplaced, topic.unsaved, topic.may_end = nil, nil, {}, true
     end
 
@@ -212,6 +217,13 @@ function fairness()
         local tenant = touch(topic, m.tenant)
         if tenant.count == 0 then tenant.created, tenant.turns = next_turn(topic), '' end
         tenant.count, tenant.bytes = tenant.count + by, tenant.bytes + by * m.cost
+        if tenant.name == '' then return end
+        local member = member_of(tenant.name .. '\0', m)
+        if by < 0 then
+            call('ZREM', key(topic, ':order'), member)
+        elseif not has_old_nodes(ARGV) then
+            call('ZADD', key(topic, ':order'), '0', member)
+        end
     end
 
     function tenants.resize(topic, m, by)
@@ -351,11 +363,26 @@ function fairness()
         topic.wakes = topic.wakes or topic.poppable > 0
     end
 
-    -- The ID of the message that is next among the tenants that are not at a limit, or nil.
+    -- As rk_tenant_limit_reached, or nil.
+    function tenants.limit_reached(topic, name)
+        if not has_tenant_limits(topic) then return nil end
+        local tenant = load(topic, name or '')
+        local limits = limits_of(topic, tenant)
+        if is_at_in_flight_max(topic, tenant) then
+            return limits.in_flight_name or 'in_flight_max'
+        end
+        return free_at(topic, tenant) and (limits.rate_name or 'rate_max') or nil
+    end
+
+    -- The IDs of the first messages of the next tenant, and of the one whose rate frees it first.
     function tenants.upcoming(topic)
+        local ids = {}
         place_all(topic)
-        local name = call('ZRANGE', key(topic, ':next'), '0', '0')[1]
-        return name and (select(2, first_of(topic, load(topic, name))))
+        for _, part in ipairs({':next', ':due'}) do
+            local name = call('ZRANGE', key(topic, part), '0', '0')[1]
+            ids[#ids + 1] = name and (select(2, first_of(topic, load(topic, name))))
+        end
+        return ids
     end
 
     function tenants.find(topic, name)
