@@ -4221,7 +4221,7 @@ paths:
     post:
       operationId: "jobset.open"
       summary: "Create a job set"
-      description: "Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that differ from the set's, and with `invalid` if the topic has subscriptions. It fails with `gone` if a set of that name was evicted and its `keep_ms` has not ended. A next step needs the permission `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.\n\nPermission: `jobset.open`. Built-in roles: `admin`, `app`."
+      description: "Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in `queue.publish`, and then seal the set. The request fails with `exists` if its tenant or its next steps differ from the set's, and with `invalid` if the topic has subscriptions. It fails with `gone` if a set of that name was evicted and its `keep_ms` has not ended. A next step needs the permission `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.\n\nPermission: `jobset.open`. Built-in roles: `admin`, `app`."
       tags:
         - "jobset"
       parameters:
@@ -4985,7 +4985,7 @@ paths:
         -
           name: "Rukun-Publish-Id"
           in: "header"
-          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+          description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
           schema:
             type: "string"
             minLength: 1
@@ -5001,7 +5001,7 @@ paths:
         -
           name: "Rukun-Tenant"
           in: "header"
-          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
           schema:
             type: "string"
             minLength: 1
@@ -5103,7 +5103,7 @@ paths:
         -
           name: "Rukun-Publish-Id"
           in: "header"
-          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+          description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
           schema:
             type: "string"
             minLength: 1
@@ -5119,7 +5119,7 @@ paths:
         -
           name: "Rukun-Tenant"
           in: "header"
-          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
           schema:
             type: "string"
             minLength: 1
@@ -7812,7 +7812,7 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+                description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
               unique:
                 type: "object"
                 properties:
@@ -7820,7 +7820,7 @@ components:
                     type: "string"
                     minLength: 1
                     maxLength: 512
-                    description: "Uniqueness key within the topic."
+                    description: "Uniqueness key within the topic and the tenant."
                   scope:
                     type: "string"
                     enum:
@@ -7888,7 +7888,7 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+                description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
             additionalProperties: false
             allOf:
               -
@@ -7907,7 +7907,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+          description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
         unique:
           type: "object"
           properties:
@@ -7915,7 +7915,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Uniqueness key within the topic."
+              description: "Uniqueness key within the topic and the tenant."
             scope:
               type: "string"
               enum:
@@ -7983,7 +7983,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
         fence:
           type: "integer"
           format: "int64"
@@ -8447,7 +8447,7 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+                description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
               unique:
                 type: "object"
                 properties:
@@ -8455,7 +8455,7 @@ components:
                     type: "string"
                     minLength: 1
                     maxLength: 512
-                    description: "Uniqueness key within the topic."
+                    description: "Uniqueness key within the topic and the tenant."
                   scope:
                     type: "string"
                     enum:
@@ -8523,7 +8523,7 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+                description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
             additionalProperties: false
             required:
               - "topic"
@@ -8854,7 +8854,7 @@ components:
           description: "Return only the messages of this ordering group. Not allowed with `tenant`."
         dead:
           type: "boolean"
-          description: "Browse the topic's dead-letter queue instead."
+          description: "Browse the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first request finds no letter, it fails with `invalid`."
           default: false
         limit:
           type: "integer"
@@ -8879,7 +8879,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
+          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters, or whose message ID, unique key, tenant, group or `rukun-source-id` header equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
         report_failures:
           type: "boolean"
           description: "Add `failures` and `alone` to each message."
@@ -8984,6 +8984,9 @@ components:
               jobset:
                 type: "string"
                 description: "Name of the job set that the message was added to, if any."
+              unique_key:
+                type: "string"
+                description: "The unique key that the message holds or is debounced by, or that a dead letter had. Absent for the scope `window`."
             required:
               - "message_id"
               - "state"
@@ -9213,6 +9216,11 @@ components:
           minLength: 1
           maxLength: 512
           description: "Instead of `id`: the unique key that the job holds in `topic`. A debounced job that it waits for is deleted too. Requires `topic`. Not allowed with `id`."
+        tenant:
+          type: "string"
+          minLength: 0
+          maxLength: 512
+          description: "With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of tenants. Requires `unique_key`."
         topic:
           type: "string"
           minLength: 1
@@ -9778,7 +9786,7 @@ components:
           description: "Name of the topic."
         dead:
           type: "boolean"
-          description: "Purge the topic's dead-letter queue instead."
+          description: "Purge the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first request finds no letter, it fails with `invalid`."
           default: false
         client:
           type: "string"
@@ -9833,7 +9841,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "The source is this topic's dead-letter queue `<topic>/dead`, and the dead letters that it has received as the `dead_topic` of other topics."
+          description: "The source is this topic's dead-letter queue `<topic>/dead`, and the dead letters that it has received as the `dead_topic` of other topics. Without `ids`: If the topic has a `dead_topic` and the first request finds no letter, it fails with `invalid`."
         to:
           type: "string"
           minLength: 1
@@ -10060,7 +10068,7 @@ components:
               oldest_ms:
                 type: "integer"
                 format: "int64"
-                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer."
+                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer. Messages of tenants that are paused or at their own limit do not count."
               published:
                 type: "integer"
                 format: "int64"
@@ -10194,7 +10202,7 @@ components:
               oldest_ms:
                 type: "integer"
                 format: "int64"
-                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer."
+                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer. Messages of tenants that are paused or at their own limit do not count."
               published:
                 type: "integer"
                 format: "int64"
@@ -10259,6 +10267,11 @@ components:
           minLength: 1
           maxLength: 512
           description: "Instead of `id`: the unique key that the job holds in `topic`. Requires `topic`. Not allowed with `id`."
+        tenant:
+          type: "string"
+          minLength: 0
+          maxLength: 512
+          description: "With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of tenants. Requires `unique_key`."
         topic:
           type: "string"
           minLength: 1
@@ -10366,6 +10379,9 @@ components:
           type: "string"
           contentEncoding: "base64"
           description: "Raw bytes in place of `result`. JSON only."
+        tenant:
+          type: "string"
+          description: "The job's tenant, if it has one."
         revision:
           type: "string"
           description: "An opaque string that changes with `state`, `attempts` and `progress`."
@@ -13755,6 +13771,12 @@ components:
               from:
                 type: "string"
                 description: "Network address of the caller."
+              tenant:
+                type: "string"
+                description: "The tenant that the request selected, if any."
+              group:
+                type: "string"
+                description: "The ordering group that the request selected, if any."
             required:
               - "at"
               - "token"
@@ -14146,7 +14168,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+              description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
             unique:
               type: "object"
               properties:
@@ -14154,7 +14176,7 @@ components:
                   type: "string"
                   minLength: 1
                   maxLength: 512
-                  description: "Uniqueness key within the topic."
+                  description: "Uniqueness key within the topic and the tenant."
                 scope:
                   type: "string"
                   enum:
@@ -14222,7 +14244,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+              description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
           additionalProperties: false
           required:
             - "topic"
@@ -14260,7 +14282,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+              description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
             unique:
               type: "object"
               properties:
@@ -14268,7 +14290,7 @@ components:
                   type: "string"
                   minLength: 1
                   maxLength: 512
-                  description: "Uniqueness key within the topic."
+                  description: "Uniqueness key within the topic and the tenant."
                 scope:
                   type: "string"
                   enum:
@@ -14336,7 +14358,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+              description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
           additionalProperties: false
           required:
             - "topic"
@@ -14388,7 +14410,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+              description: "Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
             unique:
               type: "object"
               properties:
@@ -14396,7 +14418,7 @@ components:
                   type: "string"
                   minLength: 1
                   maxLength: 512
-                  description: "Uniqueness key within the topic."
+                  description: "Uniqueness key within the topic and the tenant."
                 scope:
                   type: "string"
                   enum:
@@ -14464,7 +14486,7 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+              description: "Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish IDs. Messages without a tenant count as one tenant."
           additionalProperties: false
           required:
             - "topic"
@@ -14487,6 +14509,11 @@ components:
           minimum: 1
           maximum: 4294967295
           description: "A hash of the input from which the creator derives the jobs. A new set stores it, so that a later run can tell whether its input has changed. A migration drops it."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "The tenant that the set belongs to. It is compared only if the set has one too. The jobs and the next steps name their own tenants, which are not compared."
         use_reserve:
           type: "boolean"
           description: "For a worker that splits an accepted job. The set may use most of the reserves of `queue.publish` with this field."
@@ -14621,6 +14648,9 @@ components:
           type: "integer"
           format: "int64"
           description: "The `origin` that the set was created with, if any."
+        tenant:
+          type: "string"
+          description: "The `tenant` that the set was created with, if any."
         created:
           type: "boolean"
           description: "False if the set already existed."
@@ -14800,6 +14830,9 @@ components:
           type: "integer"
           format: "int64"
           description: "The `origin` that the set was created with, if any."
+        tenant:
+          type: "string"
+          description: "The `tenant` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -14963,6 +14996,9 @@ components:
           type: "integer"
           format: "int64"
           description: "The `origin` that the set was created with, if any."
+        tenant:
+          type: "string"
+          description: "The `tenant` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -15126,6 +15162,9 @@ components:
           type: "integer"
           format: "int64"
           description: "The `origin` that the set was created with, if any."
+        tenant:
+          type: "string"
+          description: "The `tenant` that the set was created with, if any."
       required:
         - "topic"
         - "name"
@@ -15286,7 +15325,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Return only sets whose name or topic contains this text."
+          description: "Return only sets whose name or topic contains this text, or whose tenant equals it."
         client:
           type: "string"
           minLength: 1
@@ -15419,6 +15458,9 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "The `origin` that the set was created with, if any."
+              tenant:
+                type: "string"
+                description: "The `tenant` that the set was created with, if any."
             required:
               - "topic"
               - "name"
@@ -15601,6 +15643,9 @@ components:
               encoding:
                 type: "string"
                 description: "`msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only."
+              tenant:
+                type: "string"
+                description: "The job's tenant, if it has one."
             required:
               - "id"
               - "state"
@@ -15973,7 +16018,11 @@ components:
           description: "Delete only messages in this state."
         dead:
           type: "boolean"
-          description: "Delete from the topic's dead-letter queue instead."
+          description: "Delete from the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first request finds no letter, it fails with `invalid`. Not allowed with `finished`."
+          default: false
+        finished:
+          type: "boolean"
+          description: "Delete the records and results of the tenant's finished jobs instead. Its messages stay. Requires `tenant`. Not allowed with `state`."
           default: false
         limit:
           type: "integer"
@@ -16039,7 +16088,7 @@ components:
         count:
           type: "integer"
           format: "int64"
-          description: "Number of messages that this request deleted."
+          description: "Number of messages or records that this request deleted."
         after:
           type: "string"
           description: "Pass it as `after` to continue. Absent at the end."

@@ -65,7 +65,7 @@ struct cli {
     bool is_quiet;
     uint64_t grace_ms;              /* between SIGTERM and SIGKILL for a command */
     uint64_t timeout_ms, snooze_ms; /* of `queue run` */
-    bool is_dead;
+    bool is_dead, is_finished;
     bool is_once;
     bool is_markdown;
     uint64_t callers;

@@ -327,6 +327,8 @@ static const struct {
     {"queue remove", CLI_GROUP, "Delete only the messages of this ordering group."},
     {"queue redrive", CLI_TENANT, "Requeue only the dead letters of this tenant."},
     {"queue redrive", CLI_GROUP, "Requeue only the dead letters of this ordering group."},
+    {"queue job", CLI_TENANT, "Tenant of the unique key, or '' for none."},
+    {"queue cancel", CLI_TENANT, "Tenant of the unique key, or '' for none."},
     {"queue tenants", CLI_TENANT, "Show only this tenant."},
     {"queue pause", CLI_FOR, "End the pause after this time. Default: at `queue resume`."},
     {"queue plan", CLI_IN_FLIGHT_MAX, "Maximum number of the tenant's messages in flight."},

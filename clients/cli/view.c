@@ -43,11 +43,11 @@ struct view {
 };
 
 static const struct view_field jobset_fields[] = {
-    SAME("topic", TEXT),        SAME("name", TEXT),       SAME("state", TEXT),
-    SAME("progress", TEXT),     SAME("total", COUNT),     SAME("pending", COUNT),
-    SAME("done", COUNT),        SAME("dead", COUNT),      SAME("removed", COUNT),
-    AS("bytes", "size", BYTES), SAME("created_at", TIME), SAME("ended_at", TIME),
-    SAME("expires_at", TIME),   {NULL, NULL, CELL_TEXT}};
+    SAME("topic", TEXT),    SAME("name", TEXT),         SAME("tenant", TEXT),
+    SAME("state", TEXT),    SAME("progress", TEXT),     SAME("total", COUNT),
+    SAME("pending", COUNT), SAME("done", COUNT),        SAME("dead", COUNT),
+    SAME("removed", COUNT), AS("bytes", "size", BYTES), SAME("created_at", TIME),
+    SAME("ended_at", TIME), SAME("expires_at", TIME),   {NULL, NULL, CELL_TEXT}};
 
 static const struct view views[] = {
     {"lock.list",
@@ -83,6 +83,7 @@ static const struct view views[] = {
                  FIELDS(AS("message_id", "MESSAGE ID", TEXT), AS("state", "STATE", TEXT),
                         AS("attempt", "ATTEMPT", COUNT), AS("priority", "PRIORITY", COUNT),
                         AS("group", "GROUP", TEXT), AS("tenant", "TENANT", TEXT),
+                        AS("unique_key", "KEY", TEXT),
                         AS("published_at", "PUBLISHED", NEAR), AS("due_at", "DUE", NEAR),
                         AS("failed_at", "FAILED", NEAR),
                         AS("message", "MESSAGE", PREVIEW))}}},
@@ -107,10 +108,12 @@ static const struct view views[] = {
                 SAME("failed", COUNT), SAME("expired", COUNT), SAME("unrouted", COUNT),
                 SAME("outbox", COUNT), AS("outbox_bytes", "outbox_size", BYTES),
                 SAME("durability", LIST))},
+    {"queue.remove", .sentence = "Deleted # job record(|s) from topic $.",
+     .count = "count"},
     {"queue.job",
      .fields =
-         FIELDS(SAME("id", TEXT), SAME("topic", TEXT), SAME("state", TEXT),
-                SAME("attempts", COUNT), SAME("failures", COUNT),
+         FIELDS(SAME("id", TEXT), SAME("topic", TEXT), SAME("tenant", TEXT),
+                SAME("state", TEXT), SAME("attempts", COUNT), SAME("failures", COUNT),
                 SAME("published_at", TIME), SAME("consumer", TEXT), SAME("taken_at", TIME),
                 SAME("ended_at", TIME), SAME("progress", PREVIEW), SAME("result", PREVIEW)),
      .tables = {{"tries", "Attempts:", NULL,
@@ -164,9 +167,9 @@ static const struct view views[] = {
     {"jobset.list",
      .tables = {{"jobsets", NULL, "No job sets.",
                  FIELDS(AS("topic", "TOPIC", TEXT), AS("name", "NAME", TEXT),
-                        AS("state", "STATE", TEXT), AS("progress", "PROGRESS", TEXT),
-                        AS("total", "TOTAL", COUNT), AS("done", "DONE", COUNT),
-                        AS("dead", "DEAD", COUNT))}}},
+                        AS("tenant", "TENANT", TEXT), AS("state", "STATE", TEXT),
+                        AS("progress", "PROGRESS", TEXT), AS("total", "TOTAL", COUNT),
+                        AS("done", "DONE", COUNT), AS("dead", "DEAD", COUNT))}}},
     {"jobset.info", .fields = jobset_fields},
     {"jobset.cancel", .fields = jobset_fields},
     {"jobset.results",
@@ -234,6 +237,7 @@ static const struct view views[] = {
      .tables = {{"notes", NULL, "No audit entries.",
                  FIELDS(AS("at", "TIME", TIME), AS("token", "TOKEN", TEXT),
                         AS("operation", "OPERATION", TEXT), AS("name", "TARGET", TEXT),
+                        AS("tenant", "TENANT", TEXT), AS("group", "GROUP", TEXT),
                         AS("from", "CLIENT", TEXT))}}},
 };
 

@@ -58,7 +58,9 @@ type JobSetOptions struct {
 	// Keep is how long the set and its results last after its end. Default: 7 days.
 	Keep time.Duration
 
-	// Jobs applies to each job of Submit. It cannot have an ID, Unique, Fence or JobSet.
+	// Jobs applies to each job of Submit. It cannot have an ID, Unique, Fence or JobSet. Its Tenant is
+	// also that of the set, in Open too, and the default of the next steps. A Submit whose name contains
+	// the calling job's MessageID inherits that job's tenant.
 	Jobs PublishOptions
 	// SkipVerify makes a repeated Submit compare neither the jobs nor the next steps. Without keys, it
 	// skips as many items as the set has jobs, so the list must not change.
@@ -72,8 +74,14 @@ type JobSetOptions struct {
 	OnAbort *Message
 }
 
+// isForeign reports whether the set belongs to another tenant than that of these options.
+func (o JobSetOptions) isForeign(info JobSetInfo) bool {
+	tenant := tenantOf(o.Jobs.Tenant, "")
+	return tenant != "" && info.Tenant != "" && info.Tenant != tenant
+}
+
 // Open creates the set, or returns the existing one. It fails with ErrExists if the set has other
-// next steps. Add jobs with PublishOptions.JobSet.
+// next steps or another tenant. Add jobs with PublishOptions.JobSet.
 func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo, error) {
 	o, err := only(options)
 	if err != nil {
@@ -83,15 +91,16 @@ func (s *JobSet) Open(ctx context.Context, options ...JobSetOptions) (JobSetInfo
 }
 
 func (s *JobSet) open(ctx context.Context, o JobSetOptions, useReserve bool) (JobSetInfo, error) {
+	tenant := tenantOf(o.Jobs.Tenant, "")
 	request := api.JobsetOpenRequest{Topic: s.topic, Name: s.name, TTLMs: millis(o.TTL), KeepMs: millis(o.Keep),
-		UseReserve: useReserve}
+		Tenant: tenant, UseReserve: useReserve}
 	var err error
-	request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete)
+	request.OnComplete, err = s.client.newNextStep(ctx, "OnComplete", o.OnComplete, tenant)
 	if err == nil {
-		request.OnSuccess, err = s.client.newNextStep(ctx, "OnSuccess", o.OnSuccess)
+		request.OnSuccess, err = s.client.newNextStep(ctx, "OnSuccess", o.OnSuccess, tenant)
 	}
 	if err == nil {
-		request.OnAbort, err = s.client.newNextStep(ctx, "OnAbort", o.OnAbort)
+		request.OnAbort, err = s.client.newNextStep(ctx, "OnAbort", o.OnAbort, tenant)
 	}
 	if err != nil {
 		return JobSetInfo{}, err
@@ -99,7 +108,7 @@ func (s *JobSet) open(ctx context.Context, o JobSetOptions, useReserve bool) (Jo
 	return fetch[JobSetInfo](ctx, s.client, &request)
 }
 
-func (c *Client) newNextStep(ctx context.Context, name string, step *Message) (*api.NextStep, error) {
+func (c *Client) newNextStep(ctx context.Context, name string, step *Message, tenant string) (*api.NextStep, error) {
 	if step == nil {
 		return nil, nil
 	}
@@ -116,7 +125,7 @@ func (c *Client) newNextStep(ctx context.Context, name string, step *Message) (*
 	return &api.NextStep{
 		Topic: step.Topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique,
 		DelayMs: m.DelayMs, DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group,
-		TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant,
+		TTLMs: m.TTLMs, Headers: m.Headers, Tenant: tenantOf(step.Options.Tenant, tenant),
 	}, err
 }
 

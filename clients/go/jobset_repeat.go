@@ -25,7 +25,7 @@ func (s *JobSet) addToHandler(ctx context.Context) *handlerSets {
 // shorter since, but a new item would never run.
 func (s *JobSet) submitAgain(ctx context.Context, jobs []any, o JobSetOptions) (JobSetInfo, bool, error) {
 	info, err := s.Info(ctx)
-	if err == nil && (info.State == "open" || info.State == "expired") {
+	if err == nil && (info.State == "open" || info.State == "expired" || o.isForeign(info)) {
 		return JobSetInfo{}, false, nil
 	}
 	var known map[string]bool

@@ -35,7 +35,8 @@ func (s *JobSet) Submit(ctx context.Context, jobs []any, options ...JobSetOption
 		u.keys = newMemberKeys(o)
 	}
 	if u.owner = s.addToHandler(ctx); u.owner != nil {
-		if info, isSealed, err := s.submitAgain(ctx, jobs, o); isSealed || err != nil {
+		u.options.Jobs.Tenant = tenantOf(o.Jobs.Tenant, u.owner.tenant)
+		if info, isSealed, err := s.submitAgain(ctx, jobs, u.options); isSealed || err != nil {
 			return info, err
 		}
 	}
@@ -139,6 +140,8 @@ func (u *submission) open(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case u.options.isForeign(info):
+		return newError(ErrExists, "job set %q belongs to another tenant; use another name", u.set.name)
 	case info.State == "cancelled" || info.State == "expired":
 		return newError(ErrGone, "job set %q is %s; use another name", u.set.name, info.State)
 	case u.isKeyed && info.Added < u.storedCount:

@@ -24,6 +24,21 @@ const (
 	UntilWindowEnds UniqueScope = "window"
 )
 
+// NoTenant keeps a follow-up, a Submit or a next step from inheriting a tenant. With Queue.Tenant, it
+// selects the keys of the messages that have none. No name is equal to it.
+const NoTenant = "\xff"
+
+// tenantOf returns the tenant in a request, given an option and its default.
+func tenantOf(own, inherited string) string {
+	switch own {
+	case "":
+		return inherited
+	case NoTenant:
+		return ""
+	}
+	return own
+}
+
 // PublishOptions are the optional properties of a message.
 type PublishOptions struct {
 	// ID deduplicates. Within the topic's deduplication window, another publish with this ID
@@ -43,7 +58,8 @@ type PublishOptions struct {
 	Group string
 	// Priority is 0 to 9. The highest is delivered first.
 	Priority int
-	// Tenant names messages that take turns with those of other tenants, within a priority.
+	// Tenant names messages that take turns with those of other tenants, within a priority. ID and
+	// Unique are separate for each tenant. A follow-up's default is the tenant of its job.
 	Tenant string
 	// Delay postpones the delivery. It cannot be combined with DeliverAt.
 	Delay time.Duration
@@ -253,7 +269,7 @@ func (c *Client) newMessage(ctx context.Context, name string, data any, o Publis
 	}
 	m := api.Message{
 		Data: value, PublishID: o.ID, DelayMs: millis(o.Delay), Priority: int64(o.Priority),
-		Group: o.Group, TTLMs: nonZero(millis(o.TTL)), Headers: o.Headers, Tenant: o.Tenant,
+		Group: o.Group, TTLMs: nonZero(millis(o.TTL)), Headers: o.Headers, Tenant: tenantOf(o.Tenant, ""),
 	}
 	if o.Unique != "" {
 		m.Unique = &api.Unique{Key: o.Unique, Scope: string(o.UniqueScope), Replace: o.Replace,
@@ -275,7 +291,7 @@ func (c *Client) newMessage(ctx context.Context, name string, data any, o Publis
 	return m, nil
 }
 
-func (c *Client) newFollowUps(ctx context.Context, messages []Message) ([]api.FollowUp, error) {
+func (c *Client) newFollowUps(ctx context.Context, messages []Message, tenant string) ([]api.FollowUp, error) {
 	var followUps []api.FollowUp
 	for i, message := range messages {
 		name := fmt.Sprintf("Publish[%d]", i)
@@ -289,7 +305,8 @@ func (c *Client) newFollowUps(ctx context.Context, messages []Message) ([]api.Fo
 		followUps = append(followUps, api.FollowUp{
 			Topic: message.Topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique,
 			DelayMs: m.DelayMs, DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group,
-			TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant, Jobset: message.Options.JobSet,
+			TTLMs: m.TTLMs, Headers: m.Headers, Tenant: tenantOf(message.Options.Tenant, tenant),
+			Jobset: message.Options.JobSet,
 		})
 	}
 	return followUps, nil

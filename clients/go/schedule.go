@@ -69,7 +69,7 @@ func (s *Schedule) Set(ctx context.Context, spec ScheduleSpec) (time.Time, error
 	request := api.ScheduleSetRequest{
 		Name: s.name, Topic: spec.Topic, Data: data, Cron: spec.Cron, Timezone: spec.Timezone,
 		EveryMs: millis(spec.Every), Missed: spec.Missed, Headers: spec.Headers,
-		Priority: nonZero(int64(spec.Priority)), Group: spec.Group, Tenant: spec.Tenant,
+		Priority: nonZero(int64(spec.Priority)), Group: spec.Group, Tenant: tenantOf(spec.Tenant, ""),
 		TTLMs: nonZero(millis(spec.TTL)),
 	}
 	if spec.SkipOverlap {

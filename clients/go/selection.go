@@ -30,6 +30,9 @@ func (s *Selection) check() error {
 	if s.tenant == "" && s.group == "" {
 		return newError(ErrInvalid, "the name of a tenant or group must not be empty")
 	}
+	if s.tenant == NoTenant {
+		return newError(ErrInvalid, "NoTenant supports only StatusByKey and CancelByKey")
+	}
 	return nil
 }
 
@@ -104,6 +107,8 @@ type RemoveOptions struct {
 	Dead bool
 	// State is "ready", "delayed" or "in_flight". Default: any.
 	State string
+	// Finished deletes the records and results of a tenant's ended jobs instead.
+	Finished bool
 }
 
 // Remove deletes the messages that exist now, as Queue.Cancel does. It returns how many it has
@@ -116,7 +121,7 @@ func (s *Selection) Remove(ctx context.Context, options ...RemoveOptions) (int64
 	return changeAll(func(after string) (int64, string, error) {
 		var page api.QueueRemoveResponse
 		err := s.call(ctx, &api.QueueRemoveRequest{Topic: s.queue.topic, Tenant: s.tenant, Group: s.group,
-			State: o.State, Dead: o.Dead, After: after}, &page)
+			State: o.State, Dead: o.Dead, Finished: o.Finished, After: after}, &page)
 		return page.Count, page.After, err
 	})
 }
@@ -133,6 +138,22 @@ func changeAll(page func(after string) (int64, string, error)) (total int64, _ e
 			return total, err
 		}
 	}
+}
+
+// StatusByKey is Queue.StatusByKey for a key of this tenant, which may be NoTenant.
+func (t *Tenant) StatusByKey(ctx context.Context, key string) (api.QueueJobResponse, error) {
+	if t.tenant == "" {
+		return api.QueueJobResponse{}, t.check()
+	}
+	return t.queue.statusByKey(ctx, key, api.Ptr(tenantOf(t.tenant, "")))
+}
+
+// CancelByKey is Queue.CancelByKey for a key of this tenant, which may be NoTenant.
+func (t *Tenant) CancelByKey(ctx context.Context, key string) (bool, error) {
+	if t.tenant == "" {
+		return false, t.check()
+	}
+	return t.queue.cancelByKey(ctx, key, api.Ptr(tenantOf(t.tenant, "")))
 }
 
 // Plan has the limits of one tenant. For a limit that is 0, the topic's default for tenants applies.

@@ -99,7 +99,8 @@ static uint64_t step_hash(const struct rk_message_in *step, bool with_tenant)
 {
     if (step == NULL) return 0;
     const struct rk_slice texts[] = {step->topic, step->data.bytes, step->unique_key,
-                                     step->group, with_tenant ? step->tenant : RK_SLICE_EMPTY};
+                                     step->group,
+                                     with_tenant ? step->tenant : RK_SLICE_EMPTY};
     const uint64_t numbers[] = {step->data.encoding, step->unique_scope, step->priority,
                                 step->delay_ms,      step->deliver_at,   step->ttl_ms};
     uint64_t hash = 0;
@@ -128,7 +129,8 @@ void rk_jobset_fingerprints(uint64_t out[RK_FINGERPRINTS], const struct rk_reque
     for (unsigned mask = 0; mask < RK_FINGERPRINTS; mask++) {
         uint64_t hash = rk_hash_mix(hashes[RK_ON_COMPLETE][mask & 1], 1);
         hash = rk_hash_mix(hash, hashes[RK_ON_SUCCESS][mask >> 1 & 1]);
-        if (request->on_abort != NULL) hash = rk_hash_mix(hash, hashes[RK_ON_ABORT][mask >> 2]);
+        if (request->on_abort != NULL)
+            hash = rk_hash_mix(hash, hashes[RK_ON_ABORT][mask >> 2]);
         out[mask] = has_steps ? (hash & RK_EXACT_MAX) | 1 : 0;
     }
 }

@@ -115,10 +115,11 @@ struct rk_slice rk_jobset_state_text(enum rk_jobset_state state);
  * without any step. They are stored, so the function never changes.
  *
  * Number n covers the tenant of step i if n has bit i. A set stores the first, and before
- * machine version 26 the last. An SDK may since have added a tenant to any step, so a stored
- * number matches if it is among them. */
+ * machine version 26 the last. An SDK may since have added a tenant to any step, so a
+ * stored number matches if it is among them. */
 enum { RK_FINGERPRINTS = 1 << RK_JOBSET_STEPS };
-void rk_jobset_fingerprints(uint64_t out[RK_FINGERPRINTS], const struct rk_request *request);
+void rk_jobset_fingerprints(uint64_t out[RK_FINGERPRINTS],
+                            const struct rk_request *request);
 /* Identifies the owner of a jobset.retain: never RK_RETAINERS_SEVERAL, and
  * RK_RETAINER_ANY only for "*". It is stored, so the function never changes. */
 enum { RK_RETAINER_ANY, RK_RETAINERS_SEVERAL };

@@ -61,7 +61,7 @@ struct rk_delivery_out {
     struct rk_slice tenant;
     struct rk_slice jobset;
     struct rk_slice unique_key; /* peek */
-    struct rk_slice topic; /* consume with `topics` */
+    struct rk_slice topic;      /* consume with `topics` */
     uint64_t
         published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
     uint64_t first_delivered_at; /* consume with `details` */

@@ -133,7 +133,7 @@ SHAPE(role_line, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(STRINGS, rules, 
 #define NOTE(kind, member) PART_OF(rk_note_out, kind, member, #member, ALWAYS)
 #define NOTE_PARTS                                                                         \
     NOTE(U64, at), NOTE(TEXT, token), NOTE(TEXT, operation), NOTE(TEXT, name),             \
-        NOTE(TEXT, from), PART_OF(rk_note_out, TEXT, tenant, "tenant", SET), \
+        NOTE(TEXT, from), PART_OF(rk_note_out, TEXT, tenant, "tenant", SET),               \
         PART_OF(rk_note_out, TEXT, group, "group", SET)
 SHAPE(note_line, rk_note_out, NOTE_PARTS);
 
@@ -164,14 +164,14 @@ SHAPE(cache_numbers, rk_cache_line, CACHE_NUMBERS);
 
 #define JOB(kind, member, when) PART_OF(rk_job_out, kind, member, #member, when)
 GROWN_SHAPE(job, rk_job_out, 1, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
-      JOB(U32, attempts, ALWAYS), JOB(U32, failures, ALWAYS),
-      JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET), JOB(U64, taken_at, SET),
-      JOB(U64, ended_at, SET), JOB(TEXT, reason, SET), JOB(VALUE, progress, SET),
-      JOB(VALUE, result, SET), JOB(TEXT, tenant, SET));
+            JOB(U32, attempts, ALWAYS), JOB(U32, failures, ALWAYS),
+            JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET),
+            JOB(U64, taken_at, SET), JOB(U64, ended_at, SET), JOB(TEXT, reason, SET),
+            JOB(VALUE, progress, SET), JOB(VALUE, result, SET), JOB(TEXT, tenant, SET));
 GROWN_SHAPE(finished_line, rk_job_out, 1, JOB(TEXT, id, ALWAYS), JOB(TEXT, state, ALWAYS),
-      JOB(U32, attempts, ALWAYS), JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET),
-      JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS), JOB(VALUE, result, SET),
- JOB(TEXT, tenant, SET));
+            JOB(U32, attempts, ALWAYS), JOB(U64, published_at, ALWAYS),
+            JOB(TEXT, consumer, SET), JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS),
+            JOB(VALUE, result, SET), JOB(TEXT, tenant, SET));
 
 #define TRY(kind, member, when) PART_OF(rk_try_out, kind, member, #member, when)
 SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWAYS),
@@ -308,8 +308,8 @@ GROWN_SHAPE(log_result, rk_result, 1, RESULT_ID, RESULT(STATUS, status, "status"
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 5, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED,
-            TOPIC_LINE(TEXT, limited_tenant, "limited_tenant"), TOPIC_LINE(TEXT, limit, "limit"),
-            TOPIC_LINE(U64, limited_ms, "limited_ms"));
+            TOPIC_LINE(TEXT, limited_tenant, "limited_tenant"),
+            TOPIC_LINE(TEXT, limit, "limit"), TOPIC_LINE(U64, limited_ms, "limited_ms"));
 #define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
 GROWN_SHAPE(topic_all, rk_topic_stats, 18, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
             SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),

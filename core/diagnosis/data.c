@@ -380,9 +380,11 @@ static void report_limit(struct rk_scan *scan, const struct rk_topic_line *topic
     char span[RK_FIGURE_TEXT_SIZE];
     bool is_named = topic->limited_tenant.size != 0;
     report(scan,
-           (struct finding){SCAN_LIMITS, (double)topic->limited_ms, false, "topic", topic->name,
+           (struct finding){SCAN_LIMITS, (double)topic->limited_ms, false, "topic",
+                            topic->name,
                             is_in_flight_limit(topic->limit) ? in_flight_advice : advice},
-           "in topic %.*s, the jobs %s%.*s wait for the limit %.*s; the oldest has waited for %s",
+           "in topic %.*s, the jobs %s%.*s wait for the limit %.*s; the oldest has waited "
+           "for %s",
            TEXT(topic->name), is_named ? "of tenant " : "without a tenant",
            TEXT(topic->limited_tenant), TEXT(topic->limit),
            rk_span_text(span, (double)topic->limited_ms));
@@ -409,7 +411,8 @@ static void check_topic(struct rk_scan *scan, const struct rk_topic_line *topic)
     if (is_in_flight_limit(topic->limit) && topic->limited_ms > topic->oldest_ms)
         waiting.oldest_ms = topic->limited_ms;
     /* A consumer that is busy for long does not poll, but has a message in flight. */
-    if (waiting.oldest_ms >= SCAN_STUCK_MS && !stats->paused && !is_dead_queue && !holds_dead)
+    if (waiting.oldest_ms >= SCAN_STUCK_MS && !stats->paused && !is_dead_queue &&
+        !holds_dead)
         look_up(scan, stats->in_flight == 0 ? SCAN_BACKLOGS : SCAN_WORKERS, &waiting);
     /* A message that waits for its group cannot be delivered, so it has no age here. */
     if (topic->oldest_ms < SCAN_STUCK_MS && !is_limited && stats->ready > 0 &&

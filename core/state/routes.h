@@ -28,7 +28,8 @@ bool rk_machine_routes_find(const struct rk_machine *machine, struct rk_slice to
 bool rk_machine_routes_next(const struct rk_machine *machine, struct rk_slice after,
                             struct rk_routes_view *out);
 /* Empty: the topic has none. */
-struct rk_slice rk_machine_dead_topic(const struct rk_machine *machine, struct rk_slice topic);
+struct rk_slice rk_machine_dead_topic(const struct rk_machine *machine,
+                                      struct rk_slice topic);
 /* Whether it is the dead_topic of any other topic. */
 bool rk_machine_is_dead_topic(const struct rk_machine *machine, struct rk_slice topic);
 /* How many subscriptions a topic has, and whether one leads to a name with the prefix. */

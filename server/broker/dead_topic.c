@@ -41,8 +41,8 @@ static bool intercept_response(void *state, uint64_t number, const struct rk_rep
     enum { NAME_SIZE_MAX = 120 }; /* a truncated secret could not be masked */
     struct rk_held *held = rk_held_find(state, number);
     if (held == NULL) return false;
-    struct rk_slice name =
-        rk_machine_dead_topic(rk_broker_definitions(held->set->broker), held->request.topic);
+    struct rk_slice name = rk_machine_dead_topic(rk_broker_definitions(held->set->broker),
+                                                 held->request.topic);
     if (name.size == 0 || !has_found_nothing(reply)) {
         rk_held_free(held);
         return false;
@@ -50,12 +50,12 @@ static bool intercept_response(void *state, uint64_t number, const struct rk_rep
     if (name.size > NAME_SIZE_MAX || !rk_scope_has_topic(held->request.scope, name))
         name = RK_SLICE_LITERAL("(see queue.info)");
     struct rk_reply error;
-    rk_broker_error(&error, reply->op, RK_EINVAL,
-                    reply->op == RK_OP_QUEUE_REDRIVE ? "topic" : "dead",
-                    "the topic sends its dead letters to its dead_topic %.*s; use that topic "
-                    "instead%s",
-                    (int)name.size, (const char *)name.data,
-                    reply->op == RK_OP_QUEUE_REDRIVE ? "" : ", without dead");
+    rk_broker_error(
+        &error, reply->op, RK_EINVAL, reply->op == RK_OP_QUEUE_REDRIVE ? "topic" : "dead",
+        "the topic sends its dead letters to its dead_topic %.*s; use that topic "
+        "instead%s",
+        (int)name.size, (const char *)name.data,
+        reply->op == RK_OP_QUEUE_REDRIVE ? "" : ", without dead");
     rk_held_respond(held, &error);
     return true;
 }

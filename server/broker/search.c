@@ -128,7 +128,8 @@ static bool payload_contains(struct rk_value value, const struct pattern *patter
     return is_found;
 }
 
-/* An ID, a key, a tenant or a group matches only as a whole, or short texts would match by chance.
+/* An ID, a key, a tenant or a group matches only as a whole, or short texts would match by
+ * chance.
  */
 static bool matches(const struct rk_delivery_out *message, struct rk_slice text,
                     const struct pattern *pattern)

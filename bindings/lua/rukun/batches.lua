@@ -2,6 +2,7 @@
 
 local core = require "rukun.calls"
 local json = require "rukun.json"
+local selection = require "rukun.selection"
 local shared = require "rukun.jobs"
 local values = require "rukun.values"
 
@@ -13,12 +14,12 @@ local batches = {}
 local message_known = values.set("fence", "fence_name")
 for name in pairs(shared.follow_up_known) do message_known[name] = true end
 
---- The options of a message as librukun takes them.
-function batches.publish_options(given)
+--- The options of a message as librukun takes them. tenant: the default of that option.
+function batches.publish_options(given, tenant)
     return {
         publish_id = given.id,
         group = given.group,
-        tenant = given.tenant,
+        tenant = selection.tenant_of(given.tenant, tenant),
         jobset = given.jobset,
         delay_ms = values.milliseconds(given.delay, "delay", 2),
         priority = given.priority,

@@ -186,27 +186,22 @@ function Queue:status(id)
     return self.client:call("queue.job", { topic = self.topic, id = id })
 end
 
---- Like status, for the job that holds a unique key. It also has the job's `id`.
+--- Like status, for the job that holds a unique key. It also has the job's `id`. In a topic
+--- with jobs of tenants, a miss is invalid; use queue:tenant(name):status_by_key there.
 function Queue:status_by_key(key)
     return self.client:call("queue.job", { topic = self.topic,
                                            unique_key = selection.required_name(key, "key") })
 end
 
-local function cancel(queue, fields)
-    local response, message, code, details =
-        queue.client:call("queue.delete", with({ topic = queue.topic }, fields))
-    if code == "gone" then return false end
-    return field("deleted", response, message, code, details)
-end
-
 --- Deletes the job in any state. Returns whether it existed; or nil, message, code.
 function Queue:cancel(id)
-    return cancel(self, { id = id })
+    return selection.cancel(self.client, { topic = self.topic, id = id })
 end
 
 --- Like cancel, for the job that holds a unique key, and a debounced job that it waits for.
 function Queue:cancel_by_key(key)
-    return cancel(self, { unique_key = selection.required_name(key, "key") })
+    return selection.cancel(self.client, { topic = self.topic,
+                                           unique_key = selection.required_name(key, "key") })
 end
 
 local ended_states = set("done", "dead", "removed", "complete", "cancelled", "expired")
@@ -289,6 +284,7 @@ function Schedule:set(options)
     options = check(options, schedule_known)
     local fields = with({ name = self.name }, options)
     fields.every, fields.ttl, fields.raw = nil, nil, nil
+    fields.tenant = selection.tenant_of(options.tenant)
     fields.every_ms = milliseconds(options.every, "every")
     fields.ttl_ms = milliseconds(options.ttl, "ttl")
     if options.raw then
@@ -447,12 +443,13 @@ function jobs.carried(own)
     return next(with(headers, own)) and headers or nil
 end
 
---- The options of publish as the fields of a request.
-function jobs.message_fields(topic, options)
+--- The options of publish as the fields of a request. tenant: the default of that option.
+function jobs.message_fields(topic, options, tenant)
     if options.replace and not options.unique then error("replace: requires a unique key", 3) end
     if options.delay_max and not options.replace then error("delay_max: requires replace", 3) end
     return {
-        topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
+        topic = topic, publish_id = options.id, group = options.group,
+        tenant = selection.tenant_of(options.tenant, tenant),
         delay_ms = milliseconds(options.delay, "delay", 3), priority = options.priority,
         ttl_ms = milliseconds(options.ttl, "ttl", 3), headers = jobs.carried(options.headers),
         deliver_at = milliseconds(options.deliver_at, "deliver_at", 3),
@@ -464,8 +461,8 @@ function jobs.message_fields(topic, options)
     }
 end
 
---- The `publish` option of job:ack, with `convert` applied to each item. nil: there is none.
-function jobs.follow_ups(options, convert)
+--- The `publish` option of job:ack, with convert(item, job.tenant) for each. nil: there is none.
+function jobs.follow_ups(job, options, convert)
     local items, given = {}, check(options, set("publish")).publish or {}
     local count = options_of.length(given, "publish")
     local keys = 0
@@ -473,7 +470,7 @@ function jobs.follow_ups(options, convert)
     if keys ~= count then
         error("publish: expected a list of messages, such as { { topic = ..., data = ... } }", 3)
     end
-    for i = 1, count do items[i] = convert(check(given[i], follow_up_known)) end
+    for i = 1, count do items[i] = convert(check(given[i], follow_up_known), job.tenant) end
     return items[1] and items
 end
 

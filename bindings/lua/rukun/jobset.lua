@@ -1,6 +1,7 @@
 -- Job sets. Made by queue:jobset(name).
 
 local core = require "rukun.calls"
+local selection = require "rukun.selection"
 local shared = require "rukun.jobs"
 local submit = require "rukun.submission"
 local values = require "rukun.values"
@@ -18,10 +19,10 @@ end
 
 local trace_headers = values.set("traceparent", "tracestate", "baggage")
 
-local function next_step(message)
+local function next_step(message, tenant)
     if message == nil then return nil end
     values.check(message, shared.follow_up_known)
-    local fields = shared.message_fields(message.topic, message)
+    local fields = shared.message_fields(message.topic, message, tenant)
     -- The cluster compares a repeated step, and ignores only the headers of a trace.
     for name in pairs(fields.headers ~= message.headers and fields.headers or {}) do
         if not (trace_headers[name] or (message.headers or {})[name]) then
@@ -32,17 +33,18 @@ local function next_step(message)
     return values.put_payload(fields, message.data, message.raw)
 end
 
-local function opening(options)
+local function opening(options, tenant)
     return {
-        on_complete = next_step(options.on_complete),
-        on_success = next_step(options.on_success),
-        on_abort = next_step(options.on_abort),
+        tenant = tenant,
+        on_complete = next_step(options.on_complete, tenant),
+        on_success = next_step(options.on_success, tenant),
+        on_abort = next_step(options.on_abort, tenant),
         ttl_ms = values.milliseconds(options.ttl, "ttl", 2),
         keep_ms = values.milliseconds(options.keep, "keep", 2),
     }
 end
 
-local open_known = values.set("on_complete", "on_success", "on_abort", "ttl", "keep")
+local open_known = values.set("on_complete", "on_success", "on_abort", "ttl", "keep", "tenant")
 local submit_known = values.set("on_complete", "on_success", "on_abort", "ttl", "keep", "verify",
                                 "key", "key_by_data", "raw", "group", "delay", "priority",
                                 "headers", "tenant")
@@ -52,7 +54,8 @@ local submit_known = values.set("on_complete", "on_success", "on_abort", "ttl", 
 --- for a sealed set whose name contains its job's message_id fails only if the list has a new item.
 --- options: those of open; key (a function that returns an item's string or integer key) or
 --- key_by_data; verify (false: a repeat compares neither the jobs nor the next steps); raw (true,
---- or a function of an item); and for each job group, delay, priority, headers and tenant.
+--- or a function of an item); and for each job group, delay, priority and headers. Each job also gets
+--- the set's tenant. If the name contains the calling job's message_id, its default is that job's.
 function JobSet:submit(list, options)
     options = values.check(options, submit_known)
     values.length(list, "jobs")
@@ -60,16 +63,20 @@ function JobSet:submit(list, options)
     if options.key and options.key_by_data then
         error("pass either key or key_by_data, not both", 2)
     end
-    local each = shared.message_fields(nil, options)
+    local job = shared.handler_job()
+    local owner = job and self.name:find(job.message_id, 1, true) and job
+    local each = shared.message_fields(nil, options, owner and owner.tenant)
     each.ttl_ms = nil -- that option is the set's
-    return submit(self, list, opening(options), each, options)
+    return submit(self, list, opening(options, each.tenant), each, options, owner)
 end
 
 --- Creates the set, or returns the existing one. Add jobs with the publish option `jobset`.
 --- options: the next steps on_complete, on_success and on_abort, each with topic, data and the
---- options of publish; ttl (of an unsealed set) and keep (after its end), in seconds.
+--- options of publish; ttl (of an unsealed set) and keep (after its end), in seconds; tenant (of the
+--- set, and the default of its steps).
 function JobSet:open(options)
-    return self:call("open", opening(values.check(options, open_known)))
+    options = values.check(options, open_known)
+    return self:call("open", opening(options, selection.tenant_of(options.tenant)))
 end
 
 --- Ends the adding. Only the follow-ups of a member can still join.

@@ -7,7 +7,15 @@ local check, set = options_of.check, options_of.set
 
 local PAGE = 1000
 
-local selection = {}
+-- NO_TENANT is librukun's RUKUN_NO_TENANT.
+local selection = { NO_TENANT = "\255" }
+
+--- The tenant in a request, given an option and its default.
+function selection.tenant_of(own, inherited)
+    if own == nil then return inherited end
+    if own ~= selection.NO_TENANT then return own end
+    return nil
+end
 
 --- Without its selector, a request would apply to the whole topic.
 function selection.required_name(given, name)
@@ -24,7 +32,18 @@ function selection.pause_ms(seconds)
     return options_of.wait(seconds, "duration") or nil
 end
 
+--- Deletes one job. Returns whether it existed; or nil, message, code.
+function selection.cancel(client, fields)
+    local response, message, code, details = client:call("queue.delete", fields)
+    if code == "gone" then return false end
+    if not response then return nil, message, code, details end
+    return response.deleted
+end
+
 local function call(self, operation, given)
+    if self.name == selection.NO_TENANT then
+        error("NO_TENANT supports only status_by_key and cancel_by_key", 0)
+    end
     local fields = { topic = self.topic, [self.selector] = self.name }
     for name, value in pairs(given or {}) do fields[name] = value end
     return self.client:call(operation, fields)
@@ -88,14 +107,30 @@ function Selection:redrive(options)
 end
 
 --- Deletes the messages that exist now, as queue:cancel does. Returns their number, or nil,
---- message, code. options: state ("ready", "delayed" or "in_flight"), dead.
+--- message, code. options: state ("ready", "delayed" or "in_flight"), dead, finished (deletes the
+--- records and results of a tenant's ended jobs instead).
 function Selection:remove(options)
-    options = check(options, set("state", "dead"))
-    return change_all(self, "queue.remove", { state = options.state, dead = options.dead })
+    options = check(options, set("state", "dead", "finished"))
+    return change_all(self, "queue.remove",
+                      { state = options.state, dead = options.dead, finished = options.finished })
 end
 
 local Tenant = setmetatable({ __name = "rukun.Tenant" }, { __index = Selection })
 Tenant.__index = Tenant
+
+local function key_fields(self, key)
+    return { topic = self.topic, tenant = selection.tenant_of(self.name) or "", unique_key = key }
+end
+
+--- Like queue:status_by_key, for a key of this tenant.
+function Tenant:status_by_key(key)
+    return self.client:call("queue.job", key_fields(self, selection.required_name(key, "key")))
+end
+
+--- Like queue:cancel_by_key, for a key of this tenant.
+function Tenant:cancel_by_key(key)
+    return selection.cancel(self.client, key_fields(self, selection.required_name(key, "key")))
+end
 
 local plan_known = set("in_flight_max", "rate_max", "rate_period")
 
@@ -130,7 +165,7 @@ local function new(class, queue, selector, name)
         { client = queue.client, topic = queue.topic, selector = selector, name = name }, class)
 end
 
---- One tenant of a queue. No I/O.
+--- One tenant of a queue, or with NO_TENANT the keys of the messages that have none. No I/O.
 function selection.tenant(queue, name)
     return new(Tenant, queue, "tenant", selection.required_name(name, "tenant"))
 end

@@ -107,11 +107,17 @@ function Submission:read_hashes(added)
     return added <= 0 and known
 end
 
+function Submission:is_foreign(info)
+    return info.tenant and info.tenant ~= (self.opening.tenant or info.tenant)
+end
+
 -- The state of the calling job's own set if it is already sealed, or else false. The list may have
 -- become shorter since, but a new item would never run.
 function Submission:check_repeat()
     local info, message, code, details = self.set:info()
-    if info and (info.state == "open" or info.state == "expired") then return false end
+    if info and (info.state == "open" or info.state == "expired" or self:is_foreign(info)) then
+        return false
+    end
     local known
     if info and self.verify and info.state ~= "cancelled" then
         known, message, code, details = self:read_hashes(info.added)
@@ -152,6 +158,9 @@ function Submission:open()
         info, message, code, details = self.set:info()
     end
     if not info then return nil, message, code, details end
+    if self:is_foreign(info) then
+        return self:fail("exists", "belongs to another tenant; use another name")
+    end
     if info.state == "cancelled" or info.state == "expired" then
         return self:fail("gone", "is " .. info.state .. "; use another name")
     end
@@ -249,15 +258,15 @@ function Submission:seal()
     end
 end
 
---- opening: the fields of jobset.open. each: the fields of every job.
-return function(set, list, opening, each, options)
+--- opening: the fields of jobset.open. each: the fields of every job. owner: the calling job, if
+--- the set is named after it.
+return function(set, list, opening, each, options, owner)
     local self = setmetatable({
         set = set, opening = opening, verify = options.verify ~= false, jobs = {},
         checksums = { [0] = 0 }, -- [n] covers the first n jobs
-        sent = 0, request_max = REQUEST_JOBS, is_created = false,
+        sent = 0, request_max = REQUEST_JOBS, is_created = false, owner = owner,
     }, Submission)
     local job = shared.handler_job()
-    self.owner = job and set.name:find(job.message_id, 1, true) and job
     if job then nesting.add(job, set) end
     self:prepare(list, each, options)
     local result, message, code, details

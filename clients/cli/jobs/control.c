@@ -36,21 +36,42 @@ int cli_queue_snooze(struct cli *cli)
     return code;
 }
 
+static int check_key(const struct cli *cli)
+{
+    if (cli->tenant != NULL && cli->unique == NULL)
+        return cli_misuse("--tenant needs --unique");
+    return cli_check_unique(cli);
+}
+
+/* An empty --tenant selects the messages without one. */
+static const char *key_tenant(const struct cli *cli)
+{
+    return cli->tenant[0] != '\0' ? cli->tenant : RUKUN_NO_TENANT;
+}
+
+static rukun_status cancel(const struct cli *cli, const char *id, int *deleted,
+                           rukun_error *err)
+{
+    const char *topic = cli->arguments[0];
+    if (cli->unique == NULL) return rukun_queue_cancel(cli->client, id, deleted, err);
+    if (cli->tenant == NULL)
+        return rukun_queue_cancel_by_key(cli->client, topic, id, deleted, err);
+    return rukun_tenant_cancel_by_key(cli->client, topic, key_tenant(cli), id, deleted,
+                                      err);
+}
+
 int cli_queue_cancel(struct cli *cli)
 {
     if (cli->unique != NULL && cli->argument_count > 1)
         return cli_misuse("--unique needs exactly one argument, the topic");
-    int code = cli_check_unique(cli);
+    int code = check_key(cli);
     if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
     rukun_error err;
     rukun_error_init(&err);
     for (int i = 0; i < cli->argument_count; i++) {
         const char *id = cli->unique != NULL ? cli->unique : cli->arguments[i];
         int deleted = 0;
-        rukun_status status =
-            cli->unique != NULL ? rukun_queue_cancel_by_key(cli->client, cli->arguments[0],
-                                                            id, &deleted, &err)
-                                : rukun_queue_cancel(cli->client, id, &deleted, &err);
+        rukun_status status = cancel(cli, id, &deleted, &err);
         if (status != RUKUN_OK) {
             code = cli_fail(&err);
         } else if (!deleted) {
@@ -146,19 +167,23 @@ static int show_job(struct cli *cli)
 /* A wait stays with the job that holds the key now. */
 static int show_holder(struct cli *cli)
 {
-    int code = cli_check_unique(cli);
+    int code = check_key(cli);
     if (code != EXIT_DONE || cli_client(cli, &code) == NULL) return code;
     struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
-                                 {"unique_key", cli->unique, 0, false}};
+                                 {"unique_key", cli->unique, 0, false},
+                                 {"tenant", cli->tenant, 0, false}};
     if (!cli->is_following && !CLI_HAS(cli, WAIT))
-        return cli_call_with(cli, "queue.job", fields, 2);
+        return cli_call_with(cli, "queue.job", fields, 3);
     rukun_list *list = NULL;
     rukun_error err;
     rukun_error_init(&err);
-    if (rukun_queue_status_by_key(&list, cli->client, cli->arguments[0], cli->unique,
-                                  &err) != RUKUN_OK)
-        return cli_fail(&err);
     char id[RUKUN_ID_SIZE], *topic = cli->arguments[0];
+    rukun_status status =
+        cli->tenant != NULL
+            ? rukun_tenant_status_by_key(&list, cli->client, topic, key_tenant(cli),
+                                         cli->unique, &err)
+            : rukun_queue_status_by_key(&list, cli->client, topic, cli->unique, &err);
+    if (status != RUKUN_OK) return cli_fail(&err);
     const char *found = rukun_list_job(list)->message_id;
     (void)snprintf(id, sizeof(id), "%s", found != NULL ? found : "");
     rukun_list_free(list);
@@ -170,5 +195,5 @@ static int show_holder(struct cli *cli)
 
 int cli_queue_job(struct cli *cli)
 {
-    return cli->unique != NULL ? show_holder(cli) : show_job(cli);
+    return cli->unique != NULL || cli->tenant != NULL ? show_holder(cli) : show_job(cli);
 }

@@ -113,6 +113,9 @@ static rukun_status walk_scope(struct walk *walk, enum matches_scope scope,
     const char *suffix = strrchr(cli->arguments[0], '/');
     opts.dead = true;
     rukun_status status = walk_queue(walk, opts, false, err);
+    /* It has no letters of its own, because of its dead_topic. */
+    if (status == RUKUN_EINVAL && strcmp(err->field, "dead") == 0 && !cli->is_dead)
+        status = RUKUN_OK;
     if (status != RUKUN_OK || cli->is_dead ||
         (suffix != NULL && strcmp(suffix, "/dead") == 0))
         return status;

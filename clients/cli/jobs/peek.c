@@ -19,10 +19,10 @@ static void set_number(json_t *object, const char *key, uint64_t number)
 /* The members of a line of queue.peek other than its data. */
 static json_t *members_of(const rukun_peeked *line)
 {
-    json_t *members =
-        json_pack("{s:s*, s:s*, s:s*, s:I, s:s*, s:s*}", "id", line->id, "message_id",
-                  line->message_id, "state", line->state, "attempt",
-                  (json_int_t)line->attempt, "group", line->group, "tenant", line->tenant);
+    json_t *members = json_pack("{s:s*, s:s*, s:s*, s:I, s:s*, s:s*, s:s*}", "id", line->id,
+                                "message_id", line->message_id, "state", line->state,
+                                "attempt", (json_int_t)line->attempt, "group", line->group,
+                                "tenant", line->tenant, "unique_key", line->unique_key);
     set_number(members, "priority", (uint64_t)line->priority);
     set_number(members, "published_at", line->published_at_ms);
     set_number(members, "due_at", line->due_at_ms);

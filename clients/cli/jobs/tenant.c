@@ -220,12 +220,16 @@ int cli_queue_remove(struct cli *cli)
     if (code != EXIT_DONE) return code;
     if (selection.name == NULL)
         return cli_misuse("give --tenant or --group; rukun queue purge empties a topic");
+    if (cli->is_finished && (cli->tenant == NULL || cli->is_dead || cli->state != NULL))
+        return cli_misuse("--finished needs --tenant, and excludes --dead and --state");
     if (cli_client(cli, &code) == NULL) return code;
     char *question = NULL;
     if (asprintf(&question, "Permanently delete the %s%s%s of %s \"%s\" in topic \"%s\"?",
                  cli->state != NULL ? cli->state : "", cli->state != NULL ? " " : "",
-                 cli->is_dead ? "dead letters" : "messages", kind_of(&selection),
-                 selection.name, selection.topic) < 0)
+                 cli->is_finished ? "job records"
+                 : cli->is_dead   ? "dead letters"
+                                  : "messages",
+                 kind_of(&selection), selection.name, selection.topic) < 0)
         return EXIT_ERROR;
     bool is_confirmed = cli_confirm(cli, question);
     free(question);
@@ -234,6 +238,7 @@ int cli_queue_remove(struct cli *cli)
     rukun_remove_opts_init(&opts);
     opts.state = cli_message_state(cli);
     opts.dead = cli->is_dead;
+    opts.finished = cli->is_finished;
     uint64_t count = 0;
     rukun_error err;
     rukun_error_init(&err);
@@ -244,7 +249,8 @@ int cli_queue_remove(struct cli *cli)
     if (status == RUKUN_OK && cli->is_dead) cli_tell_dead_topic(cli);
     if (status == RUKUN_OK && count == 0 && is_missing(cli, selection.topic, &err))
         warn_of_missing(selection.topic);
-    return report_count(cli, "queue.purge", count, status, &err);
+    return report_count(cli, cli->is_finished ? "queue.remove" : "queue.purge", count,
+                        status, &err);
 }
 
 int cli_queue_redrive_selection(struct cli *cli)

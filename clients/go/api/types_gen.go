@@ -41,6 +41,10 @@ type AuditEntry struct {
 	Name string `msgpack:"name"`
 	// Network address of the caller.
 	From string `msgpack:"from"`
+	// The tenant that the request selected, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
+	// The ordering group that the request selected, if any.
+	Group string `msgpack:"group,omitempty"`
 }
 
 // CacheAddRequest is the request of `cache.add`.
@@ -951,6 +955,8 @@ type JobsetCancelResponse struct {
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// The `origin` that the set was created with, if any.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The `tenant` that the set was created with, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -1061,6 +1067,8 @@ type JobsetInfoResponse struct {
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// The `origin` that the set was created with, if any.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The `tenant` that the set was created with, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -1084,7 +1092,7 @@ type JobsetListRequest struct {
 	// Return only sets in this state. `failed` means `complete` with dead jobs. Values: `open`,
 	// `running`, `complete`, `cancelled`, `expired`, `failed`.
 	State string `msgpack:"state,omitempty"`
-	// Return only sets whose name or topic contains this text.
+	// Return only sets whose name or topic contains this text, or whose tenant equals it.
 	Search string `msgpack:"search,omitempty"`
 }
 
@@ -1160,17 +1168,19 @@ type JobsetSummary struct {
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// The `origin` that the set was created with, if any.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The `tenant` that the set was created with, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
 }
 
 // JobsetOpenRequest is the request of `jobset.open`.
 //
 // Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in
-// `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
-// differ from the set's, and with `invalid` if the topic has subscriptions. It fails with `gone` if
-// a set of that name was evicted and its `keep_ms` has not ended. A next step needs the permission
-// `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`,
-// `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`,
-// `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+// `queue.publish`, and then seal the set. The request fails with `exists` if its tenant or its next
+// steps differ from the set's, and with `invalid` if the topic has subscriptions. It fails with
+// `gone` if a set of that name was evicted and its `keep_ms` has not ended. A next step needs the
+// permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
+// `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`),
+// `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
 //
 // Permission: `jobset.open`. Built-in roles: `admin`, `app`.
 type JobsetOpenRequest struct {
@@ -1195,6 +1205,9 @@ type JobsetOpenRequest struct {
 	// A hash of the input from which the creator derives the jobs. A new set stores it, so that a
 	// later run can tell whether its input has changed. A migration drops it.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The tenant that the set belongs to. It is compared only if the set has one too. The jobs and the
+	// next steps name their own tenants, which are not compared.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// For a worker that splits an accepted job. The set may use most of the reserves of
 	// `queue.publish` with this field.
 	UseReserve bool `msgpack:"use_reserve,omitempty"`
@@ -1210,8 +1223,8 @@ type NextStep struct {
 	// Message body: any JSON or msgpack value. At most 262144 bytes, or the node's --max-value-bytes
 	// (1 MiB by default) if that is less.
 	Data any `msgpack:"data"`
-	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-	// the ID of the first message.
+	// Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+	// nothing and returns the ID of the first message.
 	PublishID string `msgpack:"publish_id,omitempty"`
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
@@ -1231,14 +1244,14 @@ type NextStep struct {
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
 	Headers map[string]string `msgpack:"headers,omitempty"`
-	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-	// tenant.
+	// Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+	// IDs. Messages without a tenant count as one tenant.
 	Tenant string `msgpack:"tenant,omitempty"`
 }
 
 // Unique is `unique` in NextStep.
 type Unique struct {
-	// Uniqueness key within the topic.
+	// Uniqueness key within the topic and the tenant.
 	Key string `msgpack:"key"`
 	// How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
 	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it
@@ -1312,6 +1325,8 @@ type JobsetOpenResponse struct {
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// The `origin` that the set was created with, if any.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The `tenant` that the set was created with, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// False if the set already existed.
 	Created bool `msgpack:"created"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1483,6 +1498,8 @@ type JobsetSealResponse struct {
 	OnAbortTopic string `msgpack:"on_abort_topic,omitempty"`
 	// The `origin` that the set was created with, if any.
 	Origin int64 `msgpack:"origin,omitempty"`
+	// The `tenant` that the set was created with, if any.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }
@@ -1958,8 +1975,8 @@ type FollowUp struct {
 	// acked message must be a member. If the set was cancelled or has expired, the follow-up is
 	// dropped.
 	Jobset string `msgpack:"jobset,omitempty"`
-	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-	// the ID of the first message.
+	// Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+	// nothing and returns the ID of the first message.
 	PublishID string `msgpack:"publish_id,omitempty"`
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
@@ -1979,8 +1996,8 @@ type FollowUp struct {
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
 	Headers map[string]string `msgpack:"headers,omitempty"`
-	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-	// tenant.
+	// Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+	// IDs. Messages without a tenant count as one tenant.
 	Tenant string `msgpack:"tenant,omitempty"`
 }
 
@@ -2303,6 +2320,10 @@ type QueueDeleteRequest struct {
 	// Instead of `id`: the unique key that the job holds in `topic`. A debounced job that it waits for
 	// is deleted too. Requires `topic`. Not allowed with `id`.
 	UniqueKey string `msgpack:"unique_key,omitempty"`
+	// With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only
+	// jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of
+	// tenants. Requires `unique_key`.
+	Tenant *string `msgpack:"tenant,omitempty"`
 	// Fail with `invalid` unless every message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Fail with `gone` unless the message is in `<topic>/dead`. A redrive keeps the ID, so this
@@ -2555,6 +2576,8 @@ type QueueFinishedJob struct {
 	Result Value `msgpack:"result,omitempty"`
 	// `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only.
 	Encoding string `msgpack:"encoding,omitempty"`
+	// The job's tenant, if it has one.
+	Tenant string `msgpack:"tenant,omitempty"`
 }
 
 // QueueGroupsRequest is the request of `queue.groups`.
@@ -2761,6 +2784,10 @@ type QueueJobRequest struct {
 	// Instead of `id`: the unique key that the job holds in `topic`. Requires `topic`. Not allowed
 	// with `id`.
 	UniqueKey string `msgpack:"unique_key,omitempty"`
+	// With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only
+	// jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of
+	// tenants. Requires `unique_key`.
+	Tenant *string `msgpack:"tenant,omitempty"`
 	// Fail with `not_found` unless the message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
 	// Respond when the job is `done`, `dead` or `removed`, or with its current state after this many
@@ -2800,6 +2827,8 @@ type QueueJobResponse struct {
 	Progress Value `msgpack:"progress,omitempty"`
 	// The `value` from `queue.ack`, if any.
 	Result Value `msgpack:"result,omitempty"`
+	// The job's tenant, if it has one.
+	Tenant string `msgpack:"tenant,omitempty"`
 	// An opaque string that changes with `state`, `attempts` and `progress`.
 	Revision string `msgpack:"revision,omitempty"`
 	// The last 8 failed deliveries. Absent if none are recorded.
@@ -2985,7 +3014,8 @@ type QueuePeekRequest struct {
 	Tenant string `msgpack:"tenant,omitempty"`
 	// Return only the messages of this ordering group. Not allowed with `tenant`.
 	Group string `msgpack:"group,omitempty"`
-	// Browse the topic's dead-letter queue instead.
+	// Browse the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first
+	// request finds no letter, it fails with `invalid`.
 	Dead bool `msgpack:"dead,omitempty"`
 	// Maximum number of messages to return. Default: 100.
 	Limit int64 `msgpack:"limit,omitempty"`
@@ -2995,9 +3025,9 @@ type QueuePeekRequest struct {
 	// `in_flight`.
 	State string `msgpack:"state,omitempty"`
 	// Return only messages whose payload or failure reason contains this text, ignoring the case of
-	// ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One
-	// request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until
-	// `after` is absent.
+	// ASCII letters, or whose message ID, unique key, tenant, group or `rukun-source-id` header equals
+	// it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue
+	// until `after` is absent.
 	Search string `msgpack:"search,omitempty"`
 	// Add `failures` and `alone` to each message.
 	ReportFailures bool `msgpack:"report_failures,omitempty"`
@@ -3054,6 +3084,9 @@ type QueuePeekMessage struct {
 	Alone bool `msgpack:"alone,omitempty"`
 	// Name of the job set that the message was added to, if any.
 	Jobset string `msgpack:"jobset,omitempty"`
+	// The unique key that the message holds or is debounced by, or that a dead letter had. Absent for
+	// the scope `window`.
+	UniqueKey string `msgpack:"unique_key,omitempty"`
 }
 
 // QueuePlanRequest is the request of `queue.plan`.
@@ -3139,8 +3172,8 @@ type QueuePublishRequest struct {
 	// `publish_id`, `unique`, `delay_ms`, `deliver_at`, `priority`, `group`, `tenant`, `ttl_ms` and
 	// `headers`. These fields are then not allowed at the top level.
 	Messages []Message `msgpack:"messages,omitempty"`
-	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-	// the ID of the first message.
+	// Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+	// nothing and returns the ID of the first message.
 	PublishID string `msgpack:"publish_id,omitempty"`
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
@@ -3160,8 +3193,8 @@ type QueuePublishRequest struct {
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
 	Headers map[string]string `msgpack:"headers,omitempty"`
-	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-	// tenant.
+	// Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+	// IDs. Messages without a tenant count as one tenant.
 	Tenant string `msgpack:"tenant,omitempty"`
 	// Fencing token of a lock. The request fails with `stale_fence` if the topic has seen a higher
 	// token under the same `fence_name`.
@@ -3200,8 +3233,8 @@ type Message struct {
 	// Message body: any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes
 	// (1 MiB by default) if that is less.
 	Data any `msgpack:"data"`
-	// Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-	// the ID of the first message.
+	// Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+	// nothing and returns the ID of the first message.
 	PublishID string `msgpack:"publish_id,omitempty"`
 	// Allows only one message with a given key at a time. A duplicate is not stored, and the response
 	// has the ID of the existing message.
@@ -3221,8 +3254,8 @@ type Message struct {
 	// String headers that are delivered with the message. A name has up to 512 bytes and a value up to
 	// 4096.
 	Headers map[string]string `msgpack:"headers,omitempty"`
-	// Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-	// tenant.
+	// Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+	// IDs. Messages without a tenant count as one tenant.
 	Tenant string `msgpack:"tenant,omitempty"`
 }
 
@@ -3266,7 +3299,8 @@ type QueuePublishResult struct {
 type QueuePurgeRequest struct {
 	// Name of the topic.
 	Topic string `msgpack:"topic"`
-	// Purge the topic's dead-letter queue instead.
+	// Purge the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first
+	// request finds no letter, it fails with `invalid`.
 	Dead bool `msgpack:"dead,omitempty"`
 }
 
@@ -3294,7 +3328,8 @@ type QueuePurgeResponse struct {
 // Permission: `queue.redrive`. Built-in roles: `admin`, `app`.
 type QueueRedriveRequest struct {
 	// The source is this topic's dead-letter queue `<topic>/dead`, and the dead letters that it has
-	// received as the `dead_topic` of other topics.
+	// received as the `dead_topic` of other topics. Without `ids`: If the topic has a `dead_topic` and
+	// the first request finds no letter, it fails with `invalid`.
 	Topic string `msgpack:"topic"`
 	// Destination topic. Default: the original topic.
 	To string `msgpack:"to,omitempty"`
@@ -3357,8 +3392,12 @@ type QueueRemoveRequest struct {
 	Group string `msgpack:"group,omitempty"`
 	// Delete only messages in this state. Values: `ready`, `delayed`, `in_flight`.
 	State string `msgpack:"state,omitempty"`
-	// Delete from the topic's dead-letter queue instead.
+	// Delete from the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first
+	// request finds no letter, it fails with `invalid`. Not allowed with `finished`.
 	Dead bool `msgpack:"dead,omitempty"`
+	// Delete the records and results of the tenant's finished jobs instead. Its messages stay.
+	// Requires `tenant`. Not allowed with `state`.
+	Finished bool `msgpack:"finished,omitempty"`
 	// Maximum number of messages that this request deletes. Default: 1000.
 	Limit int64 `msgpack:"limit,omitempty"`
 	// The `after` value of the previous response.
@@ -3372,7 +3411,7 @@ func (QueueRemoveRequest) Method() string { return "queue.remove" }
 type QueueRemoveResponse struct {
 	// Always true.
 	OK bool `msgpack:"ok"`
-	// Number of messages that this request deleted.
+	// Number of messages or records that this request deleted.
 	Count int64 `msgpack:"count"`
 	// Pass it as `after` to continue. Absent at the end.
 	After string `msgpack:"after,omitempty"`
@@ -3613,7 +3652,8 @@ type TopicStats struct {
 	Dead int64 `msgpack:"dead"`
 	// Size of the messages in bytes, including per-message overhead.
 	Bytes int64 `msgpack:"bytes"`
-	// Milliseconds for which the oldest deliverable message has been waiting for a consumer.
+	// Milliseconds for which the oldest deliverable message has been waiting for a consumer. Messages
+	// of tenants that are paused or at their own limit do not count.
 	OldestMs int64 `msgpack:"oldest_ms"`
 	// Total number of messages published.
 	Published int64 `msgpack:"published"`

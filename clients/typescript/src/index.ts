@@ -45,8 +45,10 @@ export type {
 } from "./queue/queue";
 export { Selection, Tenant } from "./queue/selection";
 export type {
-  PauseOptions, PlanOptions, RemoveOptions, SelectionRedriveOptions,
+  PauseOptions, PlanOptions, RemoveOptions, SelectionRedriveOptions, TenantKeys,
 } from "./queue/selection";
+export { NO_TENANT } from "./queue/tenancy";
+export type { TenantName } from "./queue/tenancy";
 export { Worker } from "./queue/worker";
 export type { HandlerOptions, WorkerOptions } from "./queue/worker";
 export type { QuotaLimits } from "./quota";

@@ -6,6 +6,7 @@ import { RukunError } from "./errors";
 import { callOptions, lifetimeMs, optionalMs, optionNames, requiredName } from "./fields";
 import type * as api from "./generated/api";
 import { MESSAGE_OPTIONS, MessageOptions } from "./queue/publish";
+import { tenantOf } from "./queue/tenancy";
 import { encodeValue } from "./values";
 
 /** Pass exactly one of `cron` and `everyMs`. */
@@ -56,7 +57,7 @@ export class Schedule {
       headers: options.headers,
       priority: options.priority,
       group: options.group,
-      tenant: options.tenant,
+      tenant: tenantOf(options.tenant),
       ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
     }, options);
     return response.next_at ? new Date(response.next_at) : undefined;

@@ -23,7 +23,7 @@
 
 enum {
     RK_GROUP_MAX = 1 + RK_NAME_MAX, /* bytes of a stored group, which may be hidden */
-    RK_GROUP_SEARCHED_MAX = 64,     /* jobs of a group among which that earlier one is found */
+    RK_GROUP_SEARCHED_MAX = 64, /* jobs of a group among which that earlier one is found */
 };
 
 /* No name starts with either byte. */

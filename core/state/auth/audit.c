@@ -101,7 +101,8 @@ static struct rk_slice keep(uint8_t **room, struct rk_slice text)
 static enum rk_status note_enter(struct rk_machine *machine, const struct note *as,
                                  uint64_t id, struct note **out)
 {
-    size_t size = as->token.size + as->name.size + as->from.size + as->tenant.size + as->group.size;
+    size_t size =
+        as->token.size + as->name.size + as->from.size + as->tenant.size + as->group.size;
     struct note *note = rk_calloc(1, sizeof(*note) + size);
     if (note == NULL) return RK_ENOMEM;
     uint8_t *room = note->text;
@@ -171,7 +172,9 @@ static enum rk_status apply_note(struct rk_machine *machine, struct rk_apply *ap
                             .op = (uint32_t)request->number,
                             .token = request->name,
                             .name = request->resource,
-                            .from = request->owner, .tenant = request->tenant, .group = request->group};
+                            .from = request->owner,
+                            .tenant = request->tenant,
+                            .group = request->group};
     struct note *note = note_to_drop(machine, as.op);
     if (note != NULL) {
         enum rk_status status = note_end(machine, note);
@@ -237,7 +240,9 @@ static enum rk_status query_list(struct rk_machine *machine,
                                  .token = note->token,
                                  .operation = name_of(note->op),
                                  .name = note->name,
-                                 .from = note->from, .tenant = note->tenant, .group = note->group};
+                                 .from = note->from,
+                                 .tenant = note->tenant,
+                                 .group = note->group};
     }
     return RK_OK;
 }

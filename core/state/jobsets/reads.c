@@ -94,7 +94,7 @@ static bool matches(const struct rk_jobset *set, const struct rk_request *reques
         return false;
     return request->search.size == 0 || contains(set->name, request->search) ||
            contains(rk_jobset_topic_name(set), request->search) ||
- rk_slice_is_equal(rk_jobset_tenant(set), request->search);
+           rk_slice_is_equal(rk_jobset_tenant(set), request->search);
 }
 
 static enum rk_status list(struct rk_machine *machine, const struct rk_request *request,

@@ -63,7 +63,7 @@ static enum rk_status create(struct rk_jobset **out, struct rk_machine *machine,
         .key = request->name,
         .jobset = {.incarnation = next_incarnation(machine, request->topic),
                    .fingerprint = fingerprint,
- .tenant = request->tenant,
+                   .tenant = request->tenant,
                    .ttl_ms = request->ttl_ms,
                    .keep_ms = request->keep_ms,
                    .created_at = apply->now,
@@ -96,8 +96,7 @@ static enum rk_status open_set(struct rk_machine *machine, struct rk_apply *appl
     bool has_same_steps = set == NULL || fingerprints[0] == 0;
     for (uint32_t i = first; !has_same_steps && i < RK_FINGERPRINTS; i++)
         has_same_steps = fingerprints[i] == set->fingerprint;
-    if (!has_same_steps)
-        return rk_refuse(apply->reply, RK_ERROR(JOBSET_STEPS));
+    if (!has_same_steps) return rk_refuse(apply->reply, RK_ERROR(JOBSET_STEPS));
     if (set == NULL) {
         if (!rk_jobset_topic_is_valid(request->topic))
             return rk_refuse(apply->reply, RK_ERROR(JOBSET_TOPIC));

@@ -191,7 +191,7 @@ struct rk_content rk_jobset_content(const struct rk_jobset *set)
         .name = rk_jobset_topic_name(set),
         .key = set->name,
         .jobset = {.tenant = rk_jobset_tenant(set),
- .incarnation = set->incarnation,
+                   .incarnation = set->incarnation,
                    .fingerprint = set->fingerprint,
                    .added = set->added,
                    .checksum = set->checksum,
@@ -216,8 +216,9 @@ enum rk_status rk_jobset_enter(struct rk_jobset **out, struct rk_machine *machin
     uint8_t bytes[RK_JOBSET_KEY_MAX];
     const struct rk_slice key = rk_jobset_key(bytes, content->name, content->key);
     if (!rk_jobset_topic_is_valid(content->name) || content->key.size == 0 ||
-        content->key.size > RK_NAME_MAX || content->jobset.tenant.size > RK_NAME_MAX || content->jobset.state > RK_JOBSET_EXPIRED ||
-        content->jobset.incarnation == 0 || content->jobset.added > RK_JOBSET_JOBS_MAX ||
+        content->key.size > RK_NAME_MAX || content->jobset.tenant.size > RK_NAME_MAX ||
+        content->jobset.state > RK_JOBSET_EXPIRED || content->jobset.incarnation == 0 ||
+        content->jobset.added > RK_JOBSET_JOBS_MAX ||
         content->jobset.shrunk_total > RK_JOBSET_JOBS_MAX ||
         (content->jobset.is_shrunk && content->jobset.state != RK_JOBSET_COMPLETE) ||
         (topic != NULL && rk_names_find(&machine->jobsets->names, key) != NULL))

@@ -67,10 +67,15 @@ static enum rk_status bucket_fill(struct rk_machine *machine,
     struct rk_topic *topic = rk_topic_find(machine, content->name);
     if (topic == NULL || content->key.size > RK_NAME_MAX || from->period_ms == 0 ||
         !rk_period_is_valid(from->period_ms) || from->fill_ms > UINT32_MAX ||
- from->count > UINT32_MAX || from->age_ms > from->period_ms || from->age_ms > from->at)
+        from->count > UINT32_MAX || from->age_ms > from->period_ms ||
+        from->age_ms > from->at)
         return RK_ERANGE;
-    const struct rk_bucket bucket = {from->used, from->at, (uint32_t)from->period_ms,
-                                     (uint32_t)from->fill_ms, (uint32_t)from->count, (uint32_t)from->age_ms};
+    const struct rk_bucket bucket = {from->used,
+                                     from->at,
+                                     (uint32_t)from->period_ms,
+                                     (uint32_t)from->fill_ms,
+                                     (uint32_t)from->count,
+                                     (uint32_t)from->age_ms};
     return rk_flow_fill_bucket(machine, topic, from->is_tenant ? &content->key : NULL,
                                bucket);
 }
@@ -129,9 +134,9 @@ static enum rk_status message_fill(struct rk_machine *machine,
     status = rk_message_attach(machine, NULL, message, topic);
     if (status == RK_OK) status = rk_jobset_claim_row(machine, message);
     if (status == RK_OK && is_held)
-        status = rk_dedup_remember(machine, NULL, topic,
-                                   (enum rk_unique_scope)from->unique_scope,
-                                   (struct rk_key){from->unique_key, from->tenant}, *number, message);
+        status = rk_dedup_remember(
+            machine, NULL, topic, (enum rk_unique_scope)from->unique_scope,
+            (struct rk_key){from->unique_key, from->tenant}, *number, message);
     return status;
 }
 
@@ -139,7 +144,8 @@ static enum rk_status window_fill(struct rk_machine *machine,
                                   const struct rk_content *content, uint64_t *number)
 {
     struct rk_topic *topic = rk_topic_find(machine, content->name);
-    if (topic == NULL || content->key.size > RK_STORED_KEY_MAX || content->window.expires_at == 0)
+    if (topic == NULL || content->key.size > RK_STORED_KEY_MAX ||
+        content->window.expires_at == 0)
         return RK_ERANGE;
     if (*number == 0) *number = ++machine->object_id; /* that no message gets any more */
     return rk_dedup_fill(machine, topic, content->window.is_unique, content->key, *number,

@@ -105,8 +105,7 @@ static void add_message(struct rk_growth *growth, const struct rk_message_in *me
     if (message->tenant.size != 0)
         growth->bytes += RK_TENANT_BYTES + RK_FLOW_BYTES + message->tenant.size;
     if (message->unique_scope == RK_UNIQUE_WINDOW)
-        add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                   key_bytes(message, message->unique_key));
+        add_record(growth, RK_HOLDS_PUBLISH_IDS, key_bytes(message, message->unique_key));
     else if (message->unique_scope != RK_UNIQUE_NONE)
         growth->bytes += key_bytes(message, message->unique_key);
 }
@@ -166,8 +165,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED || rk_is_retraction(in)))
             continue;
         if (in->publish_id.size != 0)
-            add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                       key_bytes(in, in->publish_id));
+            add_record(growth, RK_HOLDS_PUBLISH_IDS, key_bytes(in, in->publish_id));
         const struct rk_ref replaced = rk_debounce_target(machine, topic, in);
         if (replaced.run != NULL) growth->bytes += rk_ref_cost(replaced) + OBJECT_BYTES;
         if (is_fanout)
@@ -299,8 +297,7 @@ static void grow_sets(struct rk_growth *growth, const struct rk_machine *machine
         add_message(growth, in);
         add_members(growth, in->jobset, 1);
         if (in->publish_id.size != 0)
-            add_record(growth, RK_HOLDS_PUBLISH_IDS,
-                       key_bytes(in, in->publish_id));
+            add_record(growth, RK_HOLDS_PUBLISH_IDS, key_bytes(in, in->publish_id));
         const struct rk_topic *topic = rk_topic_find(machine, in->topic);
         if (topic != NULL && growth->topic_bytes < topic->bytes)
             growth->topic_bytes = topic->bytes;
@@ -338,7 +335,8 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
             growth->bytes += record_bytes(rk_ref_topic(ref));
     }
     if (request->unique_key.size != 0)
-        growth->bytes += 2 * (RK_JOB_BYTES + request->topic.size + request->tenant.size + 32);
+        growth->bytes +=
+            2 * (RK_JOB_BYTES + request->topic.size + request->tenant.size + 32);
     bool is_progress = request->op == RK_OP_QUEUE_PROGRESS;
     if (is_progress) growth->bytes += ids->count * (RK_JOB_BYTES + RK_NAME_MAX + 32);
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
@@ -420,8 +418,8 @@ static void grow_by_removal(struct rk_growth *growth, const struct rk_machine *m
     const struct rk_topic *topic = rk_topic_find(machine, request->topic);
     growth->bytes += OBJECT_BYTES;
     if (topic != NULL && topic->settings.keep_ms != 0)
-        growth->bytes += smaller(request->limit, topic->message_count) *
-                         record_bytes(topic);
+        growth->bytes +=
+            smaller(request->limit, topic->message_count) * record_bytes(topic);
 }
 
 /* The tags that a given cache has are free. Without one, all count, because earlier

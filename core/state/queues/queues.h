@@ -530,7 +530,8 @@ uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *
 struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
                               const struct rk_topic *topic, struct rk_key key);
 /* rk_dedup_find for the `unique_key` and `tenant` of a request. `topic` may be NULL. */
-uint64_t rk_dedup_find_requested(const struct rk_machine *machine, const struct rk_topic *topic,
+uint64_t rk_dedup_find_requested(const struct rk_machine *machine,
+                                 const struct rk_topic *topic,
                                  const struct rk_request *request, uint64_t now);
 /* Whether a miss of such a request is invalid, because it may have meant a tenant's job. */
 bool rk_request_lacks_tenant(const struct rk_machine *machine, const struct rk_topic *topic,

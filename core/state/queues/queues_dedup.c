@@ -125,7 +125,8 @@ struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
                             rk_dedup_find(machine, topic, true, key, machine->time_ms));
 }
 
-uint64_t rk_dedup_find_requested(const struct rk_machine *machine, const struct rk_topic *topic,
+uint64_t rk_dedup_find_requested(const struct rk_machine *machine,
+                                 const struct rk_topic *topic,
                                  const struct rk_request *request, uint64_t now)
 {
     const struct rk_key key = {request->unique_key, request->tenant};
@@ -204,7 +205,8 @@ enum rk_status rk_dedup_remember(struct rk_machine *machine, struct rk_apply *ap
     forms_init(&forms, machine, topic, is_unique, key);
     enum rk_status status = forget(machine, forms.current);
     if (status == RK_OK && is_unique &&
-        rk_ref_exists(find_unscoped(machine, topic, &forms, key.tenant, machine->time_ms).holder))
+        rk_ref_exists(
+            find_unscoped(machine, topic, &forms, key.tenant, machine->time_ms).holder))
         status = forget(machine, forms.unscoped);
     if (status == RK_OK) status = dedup_enter(machine, forms.current, 0, &dedup);
     if (status != RK_OK) return status;

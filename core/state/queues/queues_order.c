@@ -39,7 +39,8 @@ size_t rk_index_link_count(const struct rk_message_parts *parts, enum rk_message
            (end > RK_INDEX_LETTERS && parts->source.size != 0);
 }
 
-static struct rk_index_link *link_of(struct rk_message *message, enum rk_message_index index)
+static struct rk_index_link *link_of(struct rk_message *message,
+                                     enum rk_message_index index)
 {
     const size_t align = _Alignof(struct rk_index_link);
     const struct rk_message_parts parts = {.group = rk_message_group(message),
@@ -62,8 +63,8 @@ void rk_index_change(struct rk_tree *tree, struct rk_message *message,
         rk_tree_remove(tree, &link->node, link_key);
 }
 
-static void index_relink(struct rk_tree *tree, struct rk_message *to, struct rk_message *from,
-                         enum rk_message_index index)
+static void index_relink(struct rk_tree *tree, struct rk_message *to,
+                         struct rk_message *from, enum rk_message_index index)
 {
     link_of(to, index)->message = to;
     rk_relink_tree(tree, &link_of(to, index)->node, &link_of(from, index)->node, link_key);
@@ -103,7 +104,7 @@ enum rk_status rk_order_insert(struct rk_message *message)
     struct rk_topic *topic = message->topic;
     if (message->group_size != 0) {
         message->group = group_ensure(
- topic, rk_group_digest(rk_message_group(message), rk_message_tenant(message)));
+            topic, rk_group_digest(rk_message_group(message), rk_message_tenant(message)));
         if (message->group == NULL) return RK_ENOMEM;
         rk_tree_insert(&message->group->messages, &message->group_node, group_key);
     }

@@ -43,7 +43,8 @@ bool rk_machine_routes_next(const struct rk_machine *machine, struct rk_slice af
     return view(out, next_source(machine, after));
 }
 
-struct rk_slice rk_machine_dead_topic(const struct rk_machine *machine, struct rk_slice topic)
+struct rk_slice rk_machine_dead_topic(const struct rk_machine *machine,
+                                      struct rk_slice topic)
 {
     const struct rk_route_source *source = rk_route_source_find(machine, topic);
     return source != NULL ? rk_buf_slice(&source->dead_topic) : RK_SLICE_EMPTY;

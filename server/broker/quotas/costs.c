@@ -190,7 +190,8 @@ static bool charge_redrive(struct write *write, const struct rk_request *request
 
 static bool charge_jobset(struct write *write, const struct rk_request *request)
 {
-    uint64_t bytes = JOBSET_BYTES + request->topic.size + request->name.size + request->tenant.size;
+    uint64_t bytes =
+        JOBSET_BYTES + request->topic.size + request->name.size + request->tenant.size;
     for (int i = 0; i < RK_JOBSET_STEPS; i++) {
         const struct rk_message_in *step = rk_jobset_step_of(request, i);
         if (step != NULL) bytes += NEXT_STEP_BYTES + message_cost(step).bytes;

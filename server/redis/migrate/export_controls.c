@@ -29,7 +29,8 @@ void rk_export_topic_limits(struct rk_export *export, const struct redisReply *i
                                            .at = number_of(info, "rate_at"),
                                            .period_ms = number_of(info, "rate_used_period"),
                                            .fill_ms = number_of(info, "rate_fill"),
- .count = number_of(info, "rate_count"), .age_ms = number_of(info, "rate_age")});
+                                           .count = number_of(info, "rate_count"),
+                                           .age_ms = number_of(info, "rate_age")});
 }
 
 static void turn_page(struct rk_export *export, const struct redisReply *page)
@@ -68,8 +69,8 @@ static void on_buckets(void *context, const struct redisReply *page)
                         .at = rk_answer_number(line, RK_BUCKET_OUT_AT),
                         .period_ms = rk_answer_number(line, RK_BUCKET_OUT_PERIOD_MS),
                         .fill_ms = rk_answer_number(line, RK_BUCKET_OUT_FILL_MS),
- .count = rk_answer_number(line, RK_BUCKET_OUT_COUNT),
- .age_ms = rk_answer_number(line, RK_BUCKET_OUT_AGE_MS),
+                        .count = rk_answer_number(line, RK_BUCKET_OUT_COUNT),
+                        .age_ms = rk_answer_number(line, RK_BUCKET_OUT_AGE_MS),
                         .is_tenant = true});
     }
     turn_page(export, page);

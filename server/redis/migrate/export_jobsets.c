@@ -44,7 +44,7 @@ static enum rk_status set_give(struct rk_export *export, const struct redisReply
         .name = export->topic->name,
         .key = line->name,
         .jobset = {.tenant = line->tenant,
- .incarnation = line->incarnation,
+                   .incarnation = line->incarnation,
                    .fingerprint = rk_answer_number(numbers, RK_SET_OUT_FINGERPRINT),
                    .added = line->added,
                    .checksum = line->checksum,

@@ -178,6 +178,9 @@ static const struct workload_shape data_shapes[] = {
                         "\"on_complete\":{\"topic\":\"u\",\"data\":1},"
                         "\"on_success\":{\"topic\":\"u\",\"data\":2}}"},
     {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"all\"}"},
+    {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"tenant\":\"a\"}"},
+    {RK_OP_QUEUE_DELETE, "{\"topic\":\"$t\",\"unique_key\":\"u$n\",\"tenant\":\"a\"}"},
+    {RK_OP_QUEUE_REMOVE, "{\"topic\":\"$t\",\"tenant\":\"a\",\"finished\":true}"},
     {RK_OP_JOBSET_OPEN, "{\"topic\":\"$t\",\"name\":\"s$n\",\"origin\":1$N}"},
     {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"all\",\"data\":$n}"},
     {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"$t\",\"jobset\":\"s$n\",\"data\":$n,"

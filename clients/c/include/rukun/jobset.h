@@ -29,7 +29,8 @@ typedef struct rukun_submit_opts {
     uint64_t ttl_ms;  /* an unsealed set expires after this idle time; 0: 7 days */
     uint64_t keep_ms; /* how long the set and its results last after its end; 0: 7 days */
     /* NULL, or the options of every job. They cannot have publish_id, unique, fence or
-     * jobset. */
+     * jobset. Their tenant is also that of the set, and the default of its steps. If it is
+     * NULL and the name contains the calling job's message_id, it is that job's tenant. */
     const struct rukun_publish_opts *jobs;
     /* NULL, or one key of 1 to 512 bytes for each job, such as its row ID. A repeat can
      * then have other jobs, in any order. Jobs with the same key are one job. */
@@ -51,7 +52,8 @@ static inline void rukun_submit_opts_init(rukun_submit_opts *opts)
  * jobs that are missing. `info` may be NULL. In a handler's thread, a repeat for a sealed
  * set whose name contains the job's message_id fails only if the list has a new item.
  * RUKUN_EVERSION: the set has other jobs.  RUKUN_EINVAL: it is sealed with fewer.
- * RUKUN_EEXIST: it has other next steps.  RUKUN_EGONE: it is cancelled or has expired. */
+ * RUKUN_EEXIST: it has other next steps, or another tenant.
+ * RUKUN_EGONE: it is cancelled or has expired. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_jobset_submit(
     rukun_client *client, const char *topic, const char *name, const rukun_message *jobs,
     size_t count, const rukun_submit_opts *opts, rukun_jobset_info *info, rukun_error *err);

@@ -9,6 +9,10 @@
 extern "C" {
 #endif
 
+/* As a `tenant`, it keeps a follow-up, a submit or a next step from inheriting one, and
+ * selects the keys of the messages that have none. No name is equal to it. */
+#define RUKUN_NO_TENANT "\xff"
+
 /* Stops the delivery of a whole topic for for_ms, which is at least 1. RUKUN_WAIT_FOREVER:
  * until it is resumed. Running jobs finish, and no pause shortens an earlier one. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_pause(rukun_client *client,
@@ -54,13 +58,19 @@ typedef struct rukun_remove_opts {
     rukun_message_state state; /* delete only the messages in this state */
     int dead;                  /* 1: delete from the topic's dead-letter queue instead */
     const rukun_member *later; /* set by _init: what follows, for older libraries */
+    int finished; /* 1: delete the records and results of a tenant's ended jobs instead */
 } rukun_remove_opts;
 
 static inline void rukun_remove_opts_init(rukun_remove_opts *opts)
 {
+    static const rukun_member later[] = {
+        {"finished", offsetof(rukun_remove_opts, finished)},
+        {NULL, 0},
+    };
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
+    opts->later = later;
 }
 
 /* Deletes the messages that exist now, as rukun_queue_cancel does. *removed (may be NULL)
@@ -103,6 +113,15 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_tenant_counts(rukun_list **out,
                                                             const char *topic,
                                                             const char *tenant,
                                                             rukun_error *err);
+
+/* Like rukun_queue_status_by_key and rukun_queue_cancel_by_key, for a key of this tenant,
+ * which may be RUKUN_NO_TENANT. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status
+rukun_tenant_status_by_key(rukun_list **out, rukun_client *client, const char *topic,
+                           const char *tenant, const char *key, rukun_error *err);
+RUKUN_API RUKUN_MUST_CHECK rukun_status
+rukun_tenant_cancel_by_key(rukun_client *client, const char *topic, const char *tenant,
+                           const char *key, int *deleted, rukun_error *err);
 
 /* --- listings */
 

@@ -225,8 +225,9 @@ typedef struct rukun_peeked {
     uint32_t attempt;
     int priority;
     uint64_t published_at_ms;
-    uint64_t due_at_ms;    /* when its delay or visibility timeout expires */
-    uint64_t failed_at_ms; /* when it became a dead letter, if that was recorded */
+    uint64_t due_at_ms;     /* when its delay or visibility timeout expires */
+    uint64_t failed_at_ms;  /* when it became a dead letter, if that was recorded */
+    const char *unique_key; /* that it holds, or NULL */
 } rukun_peeked;
 
 /* Lists messages without consuming them. */
@@ -261,6 +262,7 @@ typedef struct rukun_job {
     rukun_message result;   /* likewise */
     const char *revision;   /* it changes with the state, the attempts and the progress */
     const char *message_id; /* set only by rukun_queue_status_by_key */
+    const char *tenant;     /* or NULL */
 } rukun_job;
 
 typedef struct rukun_failure {
@@ -297,7 +299,8 @@ RUKUN_API const rukun_job *rukun_list_job(const rukun_list *list);
 RUKUN_API const rukun_failure *rukun_list_failure(const rukun_list *list, size_t index);
 
 /* Like rukun_queue_status and rukun_queue_cancel, for the job that holds a unique key. The
- * second also deletes a debounced job that this one waits for. */
+ * second also deletes a debounced job that this one waits for. RUKUN_EINVAL: no job without
+ * a tenant holds it, and the topic has jobs of tenants; see rukun_tenant_status_by_key. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_status_by_key(rukun_list **out,
                                                                   rukun_client *client,
                                                                   const char *topic,

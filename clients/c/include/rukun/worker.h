@@ -105,7 +105,8 @@ rukun_queue_run(rukun_client *client, const char *topic, rukun_handler handler,
                 void *context, const rukun_run_opts *opts, rukun_error *err);
 
 /* Acks the job with a result (may be NULL) and 0 to 1000 follow-ups, as
- * rukun_queue_ack_publish does. It waits for space if a quota or the cluster is full.
+ * rukun_queue_ack_publish does. A follow-up whose tenant is NULL gets the job's. It waits
+ * for space if a quota or the cluster is full.
  *
  * RUKUN_EFULL: the data can never fit, or the worker has acked nothing for a deadline. The
  * handler can then settle the job in another way. If it returns RUKUN_OK or RUKUN_EFULL

@@ -327,8 +327,8 @@ rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *cl
                                            rukun_error *err)
 {
     struct rk_begin begin = {out, client, to, context, NULL};
-    enum rk_status status =
-        rk_ack_publish_call(&begin.call, client, id, job_result, follow_ups, count, err);
+    enum rk_status status = rk_ack_publish_call(&begin.call, client, id, NULL, job_result,
+                                                follow_ups, count, err);
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 

@@ -60,32 +60,67 @@ rukun_status rukun_queue_cancel(rukun_client *client, const char *id, int *delet
     return result == RUKUN_EGONE ? RUKUN_OK : result;
 }
 
+/* `tenant` is NULL only for a call that has no such argument. */
 static enum rk_status key_call(struct rk_call **out, rukun_client *client, enum rk_op op,
-                               const char *topic, const char *key, rukun_error *err)
+                               const char *topic, const char *tenant, const char *key,
+                               rukun_error *err)
 {
     if (key == NULL || key[0] == '\0')
         return rk_error_set(err, RK_EINVAL, "key: must not be NULL or empty");
+    if (tenant != NULL && tenant[0] == '\0')
+        return rk_error_set(err, RK_EINVAL, "tenant: pass a name or RUKUN_NO_TENANT");
+    if (tenant != NULL && strcmp(tenant, RUKUN_NO_TENANT) == 0) tenant = "";
     struct rk_request request = {.op = op, .forward = true};
     RK_SET_TEXT(&request, TOPIC, topic, topic);
+    RK_SET_TEXT(&request, BY_TENANT, tenant, tenant);
     RK_SET_TEXT(&request, BY_KEY, unique_key, key);
     return rk_request_call(out, client, &request, err);
+}
+
+static rukun_status cancel_by_key(rukun_client *client, const char *topic,
+                                  const char *tenant, const char *key, int *deleted,
+                                  rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        key_call(&call, client, RK_OP_QUEUE_DELETE, topic, tenant, key, err);
+    rukun_status result = rk_wait_deleted(deleted, status, call, err);
+    return result == RUKUN_EGONE ? RUKUN_OK : result;
+}
+
+static rukun_status status_by_key(rukun_list **out, rukun_client *client, const char *topic,
+                                  const char *tenant, const char *key, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        key_call(&call, client, RK_OP_QUEUE_JOB, topic, tenant, key, err);
+    return rk_wait_list(out, status, call, err);
 }
 
 rukun_status rukun_queue_cancel_by_key(rukun_client *client, const char *topic,
                                        const char *key, int *deleted, rukun_error *err)
 {
-    struct rk_call *call = NULL;
-    enum rk_status status = key_call(&call, client, RK_OP_QUEUE_DELETE, topic, key, err);
-    rukun_status result = rk_wait_deleted(deleted, status, call, err);
-    return result == RUKUN_EGONE ? RUKUN_OK : result;
+    return cancel_by_key(client, topic, NULL, key, deleted, err);
 }
 
 rukun_status rukun_queue_status_by_key(rukun_list **out, rukun_client *client,
                                        const char *topic, const char *key, rukun_error *err)
 {
-    struct rk_call *call = NULL;
-    enum rk_status status = key_call(&call, client, RK_OP_QUEUE_JOB, topic, key, err);
-    return rk_wait_list(out, status, call, err);
+    return status_by_key(out, client, topic, NULL, key, err);
+}
+
+rukun_status rukun_tenant_cancel_by_key(rukun_client *client, const char *topic,
+                                        const char *tenant, const char *key, int *deleted,
+                                        rukun_error *err)
+{
+    return cancel_by_key(client, topic, tenant != NULL ? tenant : "", key, deleted, err);
+}
+
+rukun_status rukun_tenant_status_by_key(rukun_list **out, rukun_client *client,
+                                        const char *topic, const char *tenant,
+                                        const char *key, rukun_error *err)
+{
+    return status_by_key(out, client, topic, tenant != NULL ? tenant : "", key, err);
 }
 
 rukun_status rukun_queue_status(rukun_list **out, rukun_client *client, const char *id,

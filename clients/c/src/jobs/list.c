@@ -113,7 +113,7 @@ TABLE(peeked_table, QUEUE_PEEK, messages, message_count, SAME(TEXT, message_id),
       SAME(TEXT, id), SAME(TEXT, state), SAME(MESSAGE, message), SAME(HEADERS, headers),
       SAME(TEXT, group), SAME(TEXT, tenant), SAME(U32, attempt), SAME(BYTE, priority),
       AS(U64, published_at, published_at_ms), AS(U64, due_at, due_at_ms),
-      AS(U64, failed_at, failed_at_ms));
+      AS(U64, failed_at, failed_at_ms), SAME(TEXT, unique_key));
 #undef LINE
 #undef ITEM
 
@@ -137,6 +137,7 @@ static const struct column job_columns[] = {SAME(TEXT, topic),
                                             AS(U64, ended_at, ended_at_ms),
                                             SAME(OPTIONAL, progress),
                                             SAME(OPTIONAL, result),
+                                            SAME(TEXT, tenant),
                                             {COLUMN_END, 0, 0, NULL}};
 #undef LINE
 #undef ITEM

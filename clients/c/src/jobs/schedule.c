@@ -53,8 +53,8 @@ enum rk_status rk_schedule_set_call(struct rk_call **out, rukun_client *client,
     rk_arena_init(&arena);
     status = timing_fill(&request, &own, err);
     if (status == RK_OK)
-        status = rk_message_fill(&item, message != NULL ? message : &null, &publish, &arena,
-                                 err);
+        status = rk_message_fill(&item, message != NULL ? message : &null, &publish, NULL,
+                                 &arena, err);
     if (status == RK_OK) status = rk_request_call(out, client, &request, err);
     rk_arena_fini(&arena);
     return status;

@@ -20,6 +20,8 @@ static enum rk_status select_in(struct rk_request *request, enum rk_op op,
     if (selection->name == NULL || selection->name[0] == '\0')
         return rk_error_set(err, RK_EINVAL, "%s: the name must not be NULL or empty",
                             is_tenant ? "tenant" : "group");
+    if (strcmp(selection->name, RUKUN_NO_TENANT) == 0)
+        return rk_error_set(err, RK_EINVAL, "tenant: RUKUN_NO_TENANT selects only by key");
     if (is_tenant)
         RK_SET_TEXT(request, BY_TENANT, tenant, selection->name);
     else
@@ -174,6 +176,7 @@ enum rk_status rk_selection_remove_begin(struct rk_steps *steps,
     enum rk_status status = select_in(&request, RK_OP_QUEUE_REMOVE, selection, err);
     if (status == RK_OK) status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
     if (status == RK_OK) status = rk_state_fill(&request, own.state, own.dead != 0, err);
+    request.finished = own.finished != 0;
     return change_all(steps, &request, status);
 }
 

@@ -54,6 +54,7 @@ struct rk_set_name {
 /* One run of a job's handler. */
 struct rk_handler {
     const char *message_id;
+    const char *tenant;  /* or NULL */
     struct rk_list sets; /* that it has submitted or waited for */
     bool lacks_space;    /* one of its own sets has met backpressure */
 };

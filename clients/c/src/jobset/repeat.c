@@ -75,6 +75,7 @@ static enum rk_status on_state(struct rk_steps *steps, enum rk_status status,
         strcmp(state, "expired") == 0)
         return submit_anew(steps);
     if (status != RK_OK) return status;
+    if (rk_submission_is_foreign(u, reply)) return submit_anew(steps);
     if (!u->must_verify || strcmp(state, "cancelled") == 0) return rk_submission_end(steps);
     return read_hashes(steps, RK_SLICE_EMPTY, on_hashes);
 }

@@ -16,8 +16,9 @@ static enum rk_status step_fill(struct rk_steps *steps, struct rk_message_in **o
         return rk_error_set(&steps->err, RK_EINVAL, "the topic of a next step is NULL");
     *out = rk_arena_calloc(&steps->arena, 1, sizeof(**out));
     if (*out == NULL) return rk_steps_no_memory(steps);
-    enum rk_status status =
-        rk_message_fill(*out, &step->message, step->opts, &steps->arena, &steps->err);
+    const struct rk_submission *u = steps->state;
+    enum rk_status status = rk_message_fill(*out, &step->message, step->opts, u->tenant,
+                                            &steps->arena, &steps->err);
     (*out)->topic = rk_slice_of_string(step->topic);
     return status;
 }
@@ -27,6 +28,7 @@ static enum rk_status open_fill(struct rk_steps *steps, const rukun_submit_opts 
     struct rk_submission *u = steps->state;
     struct rk_request *open = &u->open;
     rk_set_request(open, RK_OP_JOBSET_OPEN, u->topic, u->name);
+    RK_SET_TEXT(open, BY_TENANT, tenant, u->tenant);
     enum rk_status status = step_fill(steps, &open->on_complete, opts->on_complete);
     if (status == RK_OK) status = step_fill(steps, &open->on_success, opts->on_success);
     if (status == RK_OK) status = step_fill(steps, &open->on_abort, opts->on_abort);
@@ -40,11 +42,24 @@ static enum rk_status open_fill(struct rk_steps *steps, const rukun_submit_opts 
     return status == RK_OK ? rk_steps_keep_request(steps, open) : status;
 }
 
+/* The calling job's handler if the set is named after it, or else NULL. */
+static struct rk_handler *owner_of(const struct rk_submission *u)
+{
+    struct rk_handler *handler = rk_handler_current();
+    const char *job = handler != NULL ? handler->message_id : NULL;
+    return job != NULL && strstr(u->name, job) != NULL ? handler : NULL;
+}
+
 static enum rk_status each_fill(struct rk_steps *steps, const rukun_publish_opts *opts)
 {
     struct rk_submission *u = steps->state;
-    enum rk_status status = rk_message_fill(&u->each, &(rukun_message){"", 0, RUKUN_RAW},
-                                            opts, &steps->arena, &steps->err);
+    const struct rk_handler *owner = owner_of(u);
+    enum rk_status status =
+        rk_message_fill(&u->each, &(rukun_message){"", 0, RUKUN_RAW}, opts,
+                        owner != NULL ? owner->tenant : NULL, &steps->arena, &steps->err);
+    if (status != RK_OK) return status;
+    u->tenant = (const char *)u->each.tenant.data; /* a whole C string */
+    status = rk_steps_keep_text(steps, &u->tenant);
     if (status != RK_OK) return status;
     if (u->each.publish_id.size + u->each.unique_key.size + u->each.jobset.size != 0)
         return rk_error_set(&steps->err, RK_EINVAL,
@@ -112,9 +127,8 @@ static enum rk_status keys_fill(struct rk_steps *steps, const rukun_submit_opts 
 static enum rk_status hashes_fill(struct rk_steps *steps)
 {
     struct rk_submission *u = steps->state;
-    struct rk_handler *handler = rk_handler_current();
-    const char *job = handler != NULL ? handler->message_id : NULL;
-    if (job == NULL || strstr(u->name, job) == NULL) return RK_OK;
+    struct rk_handler *handler = owner_of(u);
+    if (handler == NULL) return RK_OK;
     u->is_owned = true;
     u->owner = steps->is_blocking ? handler : NULL;
     struct rk_slice *hashes = rk_arena_calloc(&steps->arena, u->count + 1, sizeof(*hashes));

@@ -8,6 +8,7 @@
 struct rk_submission {
     /* What submission.c prepares. */
     const char *topic, *name;
+    const char *tenant; /* or NULL */
     const rukun_message *jobs;
     size_t count;
     bool must_verify;
@@ -43,5 +44,7 @@ enum rk_status rk_submission_prepare(struct rk_steps *steps, const char *topic,
 enum rk_status rk_submission_check_repeat(struct rk_steps *steps);
 /* submit.c. Opens the set, adds the jobs and seals it. */
 enum rk_status rk_submission_add(struct rk_steps *steps);
+/* Whether a successful response describes the set of another tenant. */
+bool rk_submission_is_foreign(const struct rk_submission *u, const struct rk_reply *reply);
 enum rk_status rk_submission_end(struct rk_steps *steps);
 #endif

@@ -46,6 +46,13 @@ static bool may_use_reserve(struct rk_steps *steps, enum rk_status status, bool 
 
 /* --- opening */
 
+bool rk_submission_is_foreign(const struct rk_submission *u, const struct rk_reply *reply)
+{
+    struct rk_slice tenant = reply->jobset->tenant;
+    return u->tenant != NULL && tenant.size != 0 &&
+           !rk_slice_is_equal(tenant, rk_slice_of_string(u->tenant));
+}
+
 static enum rk_status on_found(struct rk_steps *steps, enum rk_status status,
                                const struct rk_reply *reply)
 {
@@ -53,6 +60,8 @@ static enum rk_status on_found(struct rk_steps *steps, enum rk_status status,
     uint64_t keyed_count = u->set.is_keyed ? u->set.added : 0;
     status = rk_set_state_take(&u->set, status, reply, &steps->err);
     if (status != RK_OK) return status;
+    if (rk_submission_is_foreign(u, reply))
+        return fail(steps, RK_EEXIST, "belongs to another tenant; use another name");
     if (strcmp(u->set.info.state, "cancelled") == 0)
         return fail(steps, RK_EGONE, "is cancelled; use another name");
     if (strcmp(u->set.info.state, "expired") == 0)

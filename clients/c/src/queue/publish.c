@@ -88,7 +88,8 @@ static enum rk_status message_fill(struct rk_message_in *out, const rukun_messag
                             opts->priority);
     if (opts->publish_id != NULL) out->publish_id = rk_slice_of_string(opts->publish_id);
     if (opts->group != NULL) out->group = rk_slice_of_string(opts->group);
-    if (opts->tenant != NULL) out->tenant = rk_slice_of_string(opts->tenant);
+    if (opts->tenant != NULL && strcmp(opts->tenant, RUKUN_NO_TENANT) != 0)
+        out->tenant = rk_slice_of_string(opts->tenant);
     out->delay_ms = opts->delay_ms;
     out->ttl_ms = opts->ttl_ms;
     out->priority = (uint8_t)opts->priority;
@@ -97,8 +98,8 @@ static enum rk_status message_fill(struct rk_message_in *out, const rukun_messag
 }
 
 enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *message,
-                               const rukun_publish_opts *opts, struct rk_arena *arena,
-                               rukun_error *err)
+                               const rukun_publish_opts *opts, const char *inherited,
+                               struct rk_arena *arena, rukun_error *err)
 {
     rukun_publish_opts own;
     enum rk_status status = publish_opts_take(&own, opts, err);
@@ -106,6 +107,7 @@ enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *m
     if (own.fence != 0)
         return rk_error_set(err, RK_EINVAL,
                             "fence: only a publish can have one; remove it");
+    if (own.tenant == NULL) own.tenant = inherited;
     status = message_fill(out, message, &own, err);
     if (own.jobset != NULL) out->jobset = rk_slice_of_string(own.jobset);
     return status == RK_OK ? headers_fill(&out->headers, &own, arena, err) : status;

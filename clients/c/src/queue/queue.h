@@ -24,10 +24,11 @@ enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *c
                                     const char *topic, const rukun_message *messages,
                                     size_t count, const rukun_publish_opts *opts,
                                     rukun_error *err);
-/* The message with its options and headers. It borrows from both, and from the arena. */
+/* The message with its options and headers. It borrows from both, and from the arena.
+ * inherited: NULL, or its tenant unless the options have one. */
 enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *message,
-                               const rukun_publish_opts *opts, struct rk_arena *arena,
-                               rukun_error *err);
+                               const rukun_publish_opts *opts, const char *inherited,
+                               struct rk_arena *arena, rukun_error *err);
 /* A long wait takes several requests; see rk_call_has_wait_left. */
 enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_consume_opts *opts,
@@ -44,8 +45,10 @@ enum rk_status rk_return_call(struct rk_call **out, rukun_client *client, const 
                               rukun_error *err);
 enum rk_status rk_snooze_call(struct rk_call **out, struct rukun_client *client,
                               const char *id, uint64_t delay_ms, rukun_error *err);
+/* tenant: NULL, or the job's, which its follow-ups inherit. */
 enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,
-                                   const char *id, const rukun_message *job_result,
+                                   const char *id, const char *tenant,
+                                   const rukun_message *job_result,
                                    const rukun_follow_up *follow_ups, size_t count,
                                    rukun_error *err);
 /* failure.c. Copies the whole characters that fit into RK_REASON_MAX bytes, and returns

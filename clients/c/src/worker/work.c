@@ -27,6 +27,7 @@ struct rk_work *rk_work_new(rukun_client *client, struct rk_work_batch *batch, s
                      .deliveries = deliveries,
                      .index = index};
     work->handler.message_id = work->shown.message_id;
+    work->handler.tenant = rukun_delivery_tenant(deliveries, index);
     work->keepalive = rukun_delivery_keepalive(deliveries, index);
     work->batch = batch;
     batch->references++;
@@ -281,6 +282,17 @@ static bool may_fit_later(struct rukun_client *client, const rukun_error *reject
            strcmp(rejection->field, "value") != 0 && !is_stalled(client);
 }
 
+static rukun_status ack_once(struct rk_work *work, const rukun_message *job_result,
+                             const rukun_follow_up *follow_ups, size_t count)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_ack_publish_call(&call, work->shown.client, work->shown.id, work->handler.tenant,
+                            job_result, follow_ups, count, &work->rejection);
+    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, &work->rejection)
+                                          : status);
+}
+
 rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
                             const rukun_follow_up *follow_ups, size_t count,
                             rukun_error *err)
@@ -297,8 +309,7 @@ rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
     rukun_error_init(own);
     rukun_retry before = rukun_retry_use(RUKUN_RETRY_UNTIL_FULL);
     rukun_status status;
-    while ((status = rukun_queue_ack_publish(client, shown->id, job_result, follow_ups,
-                                             count, own)) == RUKUN_EFULL &&
+    while ((status = ack_once(work, job_result, follow_ups, count)) == RUKUN_EFULL &&
            may_fit_later(client, own)) {
         is_unknown = is_unknown || own->outcome == RUKUN_OUTCOME_UNKNOWN;
         (void)nanosleep(&(struct timespec){0, FULL_PAUSE_MS * 1000000L}, NULL);
@@ -306,8 +317,9 @@ rukun_status rukun_work_ack(rukun_work *shown, const rukun_message *job_result,
     (void)rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
     /* The call copies the data, which the handler frees when it returns. */
     if (status == RUKUN_EFULL)
-        (void)rk_ack_publish_call(&work->pending_ack, client, shown->id, job_result,
-                                  follow_ups, count, NULL);
+        (void)rk_ack_publish_call(&work->pending_ack, client, shown->id,
+                                  work->handler.tenant, job_result, follow_ups, count,
+                                  NULL);
     (void)rukun_retry_use(before);
     if (status == RUKUN_OK) {
         if (is_progress) note_progress(client);

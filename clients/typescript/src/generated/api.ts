@@ -40,6 +40,10 @@ export interface AuditEntry {
   name: string;
   /** Network address of the caller. */
   from: string;
+  /** The tenant that the request selected, if any. */
+  tenant?: string;
+  /** The ordering group that the request selected, if any. */
+  group?: string;
 }
 
 /**
@@ -1009,6 +1013,8 @@ export interface JobsetCancelResponse {
   on_abort_topic?: string;
   /** The `origin` that the set was created with, if any. */
   origin?: number;
+  /** The `tenant` that the set was created with, if any. */
+  tenant?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1129,6 +1135,8 @@ export interface JobsetInfoResponse {
   on_abort_topic?: string;
   /** The `origin` that the set was created with, if any. */
   origin?: number;
+  /** The `tenant` that the set was created with, if any. */
+  tenant?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -1155,7 +1163,7 @@ export interface JobsetListRequest {
   after?: string | undefined;
   /** Return only sets in this state. `failed` means `complete` with dead jobs. */
   state?: "open" | "running" | "complete" | "cancelled" | "expired" | "failed" | undefined;
-  /** Return only sets whose name or topic contains this text. */
+  /** Return only sets whose name or topic contains this text, or whose tenant equals it. */
   search?: string | undefined;
 }
 
@@ -1238,18 +1246,20 @@ export interface JobsetSummary {
   on_abort_topic?: string;
   /** The `origin` that the set was created with, if any. */
   origin?: number;
+  /** The `tenant` that the set was created with, if any. */
+  tenant?: string;
 }
 
 /**
  * The request of `jobset.open`.
  *
  * Creates a job set, or returns the existing one unchanged. Add jobs with `jobset` in
- * `queue.publish`, and then seal the set. The request fails with `exists` if it has next steps that
- * differ from the set's, and with `invalid` if the topic has subscriptions. It fails with `gone` if
- * a set of that name was evicted and its `keep_ms` has not ended. A next step needs the permission
- * `queue.publish` for its topic. It gets the headers `rukun-jobset`, `rukun-jobset-topic`,
- * `rukun-jobset-event` (`complete`, `success` or `abort`), `rukun-jobset-total`,
- * `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
+ * `queue.publish`, and then seal the set. The request fails with `exists` if its tenant or its next
+ * steps differ from the set's, and with `invalid` if the topic has subscriptions. It fails with
+ * `gone` if a set of that name was evicted and its `keep_ms` has not ended. A next step needs the
+ * permission `queue.publish` for its topic. It gets the headers `rukun-jobset`,
+ * `rukun-jobset-topic`, `rukun-jobset-event` (`complete`, `success` or `abort`),
+ * `rukun-jobset-total`, `rukun-jobset-done`, `rukun-jobset-dead` and `rukun-jobset-removed`.
  *
  * Permission: `jobset.open`. Built-in roles: `admin`, `app`.
  */
@@ -1286,6 +1296,11 @@ export interface JobsetOpenRequest {
    */
   origin?: number | undefined;
   /**
+   * The tenant that the set belongs to. It is compared only if the set has one too. The jobs and
+   * the next steps name their own tenants, which are not compared.
+   */
+  tenant?: string | undefined;
+  /**
    * For a worker that splits an accepted job. The set may use most of the reserves of
    * `queue.publish` with this field.
    */
@@ -1302,8 +1317,8 @@ export interface NextStep {
    */
   data: unknown;
   /**
-   * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-   * the ID of the first message.
+   * Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+   * nothing and returns the ID of the first message.
    */
   publish_id?: string | undefined;
   /**
@@ -1335,15 +1350,15 @@ export interface NextStep {
    */
   headers?: Record<string, string> | undefined;
   /**
-   * Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-   * tenant.
+   * Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+   * IDs. Messages without a tenant count as one tenant.
    */
   tenant?: string | undefined;
 }
 
 /** `unique` in NextStep. */
 export interface Unique {
-  /** Uniqueness key within the topic. */
+  /** Uniqueness key within the topic and the tenant. */
   key: string;
   /**
    * How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is
@@ -1433,6 +1448,8 @@ export interface JobsetOpenResponse {
   on_abort_topic?: string;
   /** The `origin` that the set was created with, if any. */
   origin?: number;
+  /** The `tenant` that the set was created with, if any. */
+  tenant?: string;
   /** False if the set already existed. */
   created: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1616,6 +1633,8 @@ export interface JobsetSealResponse {
   on_abort_topic?: string;
   /** The `origin` that the set was created with, if any. */
   origin?: number;
+  /** The `tenant` that the set was created with, if any. */
+  tenant?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -2128,8 +2147,8 @@ export interface FollowUp {
    */
   jobset?: string | undefined;
   /**
-   * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-   * the ID of the first message.
+   * Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+   * nothing and returns the ID of the first message.
    */
   publish_id?: string | undefined;
   /**
@@ -2161,8 +2180,8 @@ export interface FollowUp {
    */
   headers?: Record<string, string> | undefined;
   /**
-   * Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-   * tenant.
+   * Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+   * IDs. Messages without a tenant count as one tenant.
    */
   tenant?: string | undefined;
 }
@@ -2540,6 +2559,12 @@ export interface QueueDeleteRequest {
    * for is deleted too. Requires `topic`. Not allowed with `id`.
    */
   unique_key?: string | undefined;
+  /**
+   * With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only
+   * jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of
+   * tenants. Requires `unique_key`.
+   */
+  tenant?: string | undefined;
   /** Fail with `invalid` unless every message belongs to this topic. */
   topic?: string | undefined;
   /**
@@ -2791,6 +2816,8 @@ export interface QueueFinishedJob {
   result?: unknown;
   /** `msgpack` if `result_base64` holds a msgpack value that has no JSON form. JSON only. */
   encoding?: string;
+  /** The job's tenant, if it has one. */
+  tenant?: string;
 }
 
 /**
@@ -3024,6 +3051,12 @@ export interface QueueJobRequest {
    * with `id`.
    */
   unique_key?: string | undefined;
+  /**
+   * With `unique_key`: the tenant of the job, or an empty string for none. Without this field, only
+   * jobs without a tenant match, and a miss fails with `invalid` if the topic has messages of
+   * tenants. Requires `unique_key`.
+   */
+  tenant?: string | undefined;
   /** Fail with `not_found` unless the message belongs to this topic. */
   topic?: string | undefined;
   /**
@@ -3066,6 +3099,8 @@ export interface QueueJobResponse {
   progress?: unknown;
   /** The `value` from `queue.ack`, if any. */
   result?: unknown;
+  /** The job's tenant, if it has one. */
+  tenant?: string;
   /** An opaque string that changes with `state`, `attempts` and `progress`. */
   revision?: string;
   /** The last 8 failed deliveries. Absent if none are recorded. */
@@ -3255,7 +3290,10 @@ export interface QueuePeekRequest {
   tenant?: string | undefined;
   /** Return only the messages of this ordering group. Not allowed with `tenant`. */
   group?: string | undefined;
-  /** Browse the topic's dead-letter queue instead. */
+  /**
+   * Browse the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first
+   * request finds no letter, it fails with `invalid`.
+   */
   dead?: boolean | undefined;
   /** Maximum number of messages to return. Default: 100. */
   limit?: number | undefined;
@@ -3265,9 +3303,9 @@ export interface QueuePeekRequest {
   state?: "ready" | "delayed" | "in_flight" | undefined;
   /**
    * Return only messages whose payload or failure reason contains this text, ignoring the case of
-   * ASCII letters, or whose message ID, tenant, group or `rukun-source-id` header equals it. One
-   * request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until
-   * `after` is absent.
+   * ASCII letters, or whose message ID, unique key, tenant, group or `rukun-source-id` header
+   * equals it. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty.
+   * Continue until `after` is absent.
    */
   search?: string | undefined;
   /** Add `failures` and `alone` to each message. */
@@ -3328,6 +3366,11 @@ export interface QueuePeekMessage {
   alone?: boolean;
   /** Name of the job set that the message was added to, if any. */
   jobset?: string;
+  /**
+   * The unique key that the message holds or is debounced by, or that a dead letter had. Absent for
+   * the scope `window`.
+   */
+  unique_key?: string;
 }
 
 /**
@@ -3420,8 +3463,8 @@ export interface QueuePublishRequest {
    */
   messages?: readonly Message[] | undefined;
   /**
-   * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-   * the ID of the first message.
+   * Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+   * nothing and returns the ID of the first message.
    */
   publish_id?: string | undefined;
   /**
@@ -3453,8 +3496,8 @@ export interface QueuePublishRequest {
    */
   headers?: Record<string, string> | undefined;
   /**
-   * Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-   * tenant.
+   * Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+   * IDs. Messages without a tenant count as one tenant.
    */
   tenant?: string | undefined;
   /**
@@ -3508,8 +3551,8 @@ export interface Message {
    */
   data: unknown;
   /**
-   * Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns
-   * the ID of the first message.
+   * Deduplication ID. Publishing it again for the same tenant within the topic's `dedup_ms` stores
+   * nothing and returns the ID of the first message.
    */
   publish_id?: string | undefined;
   /**
@@ -3541,8 +3584,8 @@ export interface Message {
    */
   headers?: Record<string, string> | undefined;
   /**
-   * Within a priority, the tenants of a topic take turns. Messages without a tenant count as one
-   * tenant.
+   * Within a priority, the tenants of a topic take turns. Each has its own unique keys and publish
+   * IDs. Messages without a tenant count as one tenant.
    */
   tenant?: string | undefined;
 }
@@ -3591,7 +3634,10 @@ export interface QueuePublishResult {
 export interface QueuePurgeRequest {
   /** Name of the topic. */
   topic: string;
-  /** Purge the topic's dead-letter queue instead. */
+  /**
+   * Purge the topic's dead-letter queue instead. If the topic has a `dead_topic` and the first
+   * request finds no letter, it fails with `invalid`.
+   */
   dead?: boolean | undefined;
 }
 
@@ -3619,7 +3665,8 @@ export interface QueuePurgeResponse {
 export interface QueueRedriveRequest {
   /**
    * The source is this topic's dead-letter queue `<topic>/dead`, and the dead letters that it has
-   * received as the `dead_topic` of other topics.
+   * received as the `dead_topic` of other topics. Without `ids`: If the topic has a `dead_topic`
+   * and the first request finds no letter, it fails with `invalid`.
    */
   topic: string;
   /** Destination topic. Default: the original topic. */
@@ -3694,8 +3741,16 @@ export interface QueueRemoveRequest {
   group?: string | undefined;
   /** Delete only messages in this state. */
   state?: "ready" | "delayed" | "in_flight" | undefined;
-  /** Delete from the topic's dead-letter queue instead. */
+  /**
+   * Delete from the topic's dead-letter queue instead. If the topic has a `dead_topic` and the
+   * first request finds no letter, it fails with `invalid`. Not allowed with `finished`.
+   */
   dead?: boolean | undefined;
+  /**
+   * Delete the records and results of the tenant's finished jobs instead. Its messages stay.
+   * Requires `tenant`. Not allowed with `state`.
+   */
+  finished?: boolean | undefined;
   /** Maximum number of messages that this request deletes. Default: 1000. */
   limit?: number | undefined;
   /** The `after` value of the previous response. */
@@ -3706,7 +3761,7 @@ export interface QueueRemoveRequest {
 export interface QueueRemoveResponse {
   /** Always true. */
   ok: boolean;
-  /** Number of messages that this request deleted. */
+  /** Number of messages or records that this request deleted. */
   count: number;
   /** Pass it as `after` to continue. Absent at the end. */
   after?: string;
@@ -3949,7 +4004,10 @@ export interface TopicStats {
   dead: number;
   /** Size of the messages in bytes, including per-message overhead. */
   bytes: number;
-  /** Milliseconds for which the oldest deliverable message has been waiting for a consumer. */
+  /**
+   * Milliseconds for which the oldest deliverable message has been waiting for a consumer. Messages
+   * of tenants that are paused or at their own limit do not count.
+   */
   oldest_ms: number;
   /** Total number of messages published. */
   published: number;

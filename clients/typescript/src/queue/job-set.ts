@@ -9,7 +9,9 @@ import { pages } from "../listing";
 import { awaitEnd, jobSetKey, JobWaitOptions, whileAwaited } from "./awaited";
 import { MemberKeys } from "./member-keys";
 import { DeliveryOptions, NextStep, nextStepFields, withInjected } from "./publish";
+import { currentJob } from "./retention";
 import { Submission } from "./submission";
+import { type TenantName, tenantOf } from "./tenancy";
 
 export interface JobSetOptions extends CallOptions {
   /** Published once, when the set is sealed and no job is pending. */
@@ -22,11 +24,16 @@ export interface JobSetOptions extends CallOptions {
   ttlMs?: number | undefined;
   /** How long the set and its results last after its end. Default: 7 days. */
   keepMs?: number | undefined;
+  /**
+   * The tenant of the set and of the jobs that `submit` adds, and the default of its next steps. A
+   * `submit` whose name contains the calling job's `messageId` inherits that job's tenant.
+   */
+  tenant?: TenantName | undefined;
 }
 
 /** The publish options apply to each job. */
 export interface SubmitOptions<T = unknown> extends JobSetOptions,
-  Pick<DeliveryOptions, "group" | "priority" | "tenant" | "headers" | "delayMs"> {
+  Pick<DeliveryOptions, "group" | "priority" | "headers" | "delayMs"> {
   /**
    * Identifies an item, for example by its row ID. A repeat can then have other items, in any
    * order. Items with the same key are one job.
@@ -60,10 +67,10 @@ export interface JobSetCancelOptions extends CallOptions {
 }
 
 const CANCEL_OPTIONS = optionNames<JobSetCancelOptions>("keepMs");
-const OPEN_NAMES = ["onComplete", "onSuccess", "onAbort", "ttlMs", "keepMs"] as const;
+const OPEN_NAMES = ["onComplete", "onSuccess", "onAbort", "ttlMs", "keepMs", "tenant"] as const;
 const OPEN_OPTIONS = optionNames<JobSetOptions>(...OPEN_NAMES);
 const SUBMIT_OPTIONS = optionNames<SubmitOptions>(
-  ...OPEN_NAMES, "key", "keyByData", "verify", "group", "priority", "tenant", "headers", "delayMs");
+  ...OPEN_NAMES, "key", "keyByData", "verify", "group", "priority", "headers", "delayMs");
 const RESULTS_OPTIONS = optionNames<ResultsOptions>("state");
 
 /** `T` is the type of the jobs' data and `R` that of their results. Neither is checked. */
@@ -92,20 +99,24 @@ export class JobSet<T = unknown, R = unknown> {
       throw invalid("jobs", `expected an array or an iterator, got ${describe(jobs)}`);
     }
     if (options.key !== undefined) requireFunction("key", options.key);
-    const { verify = true, key, keyByData, group, priority, tenant, headers, delayMs } = options;
+    const { verify = true, key, keyByData, group, priority, headers, delayMs } = options;
     if (key && keyByData) throw invalid("keyByData", "pass either key or keyByData, not both");
     const keys = key || keyByData ? new MemberKeys(key) : undefined;
-    return await new Submission(this.core, this.opening(options), verify, keys, options)
+    const job = currentJob.getStore();
+    const isOwned = job?.handlerSets().owns(this.name);
+    const tenant = tenantOf(options.tenant, isOwned ? job?.tenant : undefined);
+    return await new Submission(this.core, this.opening(options, tenant), verify, keys, options)
       .run(jobs, withInjected(this.core, { group, priority, tenant, headers, delayMs }));
   }
 
   /**
    * Creates the set, or returns the existing one. It rejects with `exists` if the set has other
-   * next steps. Add jobs with the publish option `jobSet`.
+   * next steps or another tenant. Add jobs with the publish option `jobSet`.
    */
   async open(options: JobSetOptions = {}): Promise<api.JobsetOpenResponse> {
     checkOptions(options, OPEN_OPTIONS);
-    return await this.core.request("jobset.open", this.opening(options), options);
+    const fields = this.opening(options, tenantOf(options.tenant));
+    return await this.core.request("jobset.open", fields, options);
   }
 
   /** Ends the adding. Only the follow-ups of a member can still join. */
@@ -186,12 +197,13 @@ export class JobSet<T = unknown, R = unknown> {
       (page) => [page.results]);
   }
 
-  private opening(options: JobSetOptions): api.JobsetOpenRequest {
+  private opening(options: JobSetOptions, tenant: string | undefined): api.JobsetOpenRequest {
     return {
       ...this.key,
-      on_complete: nextStepFields(this.core, options.onComplete, "onComplete"),
-      on_success: nextStepFields(this.core, options.onSuccess, "onSuccess"),
-      on_abort: nextStepFields(this.core, options.onAbort, "onAbort"),
+      tenant,
+      on_complete: nextStepFields(this.core, options.onComplete, "onComplete", tenant),
+      on_success: nextStepFields(this.core, options.onSuccess, "onSuccess", tenant),
+      on_abort: nextStepFields(this.core, options.onAbort, "onAbort", tenant),
       ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
       keep_ms: optionalMs("keepMs", options.keepMs),
     };

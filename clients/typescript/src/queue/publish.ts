@@ -7,6 +7,7 @@ import { lifetimeMs, list, optionalMs, optionNames } from "../fields";
 import type * as api from "../generated/api";
 import type { Encoded } from "../msgpack/encode";
 import { encodeValue } from "../values";
+import { type TenantName, tenantOf } from "./tenancy";
 
 /** The options that all outgoing messages have, including those of schedules. */
 export interface MessageOptions {
@@ -14,8 +15,11 @@ export interface MessageOptions {
   group?: string | undefined;
   /** 0 (default) to 9. Higher priorities are delivered first. */
   priority?: number | undefined;
-  /** Within a priority, tenants take turns. */
-  tenant?: string | undefined;
+  /**
+   * Within a priority, tenants take turns. IDs and unique keys are separate for each tenant. A
+   * follow-up's default is the tenant of its job, and a next step's that of its set.
+   */
+  tenant?: TenantName | undefined;
   /** The message is discarded after this time. Default: the topic's TTL. */
   ttlMs?: number | undefined;
   /** Metadata that is delivered as `job.headers`. */
@@ -136,7 +140,7 @@ function uniqueOf(options: UniqueOptions): api.Message["unique"] {
 
 /** @internal */
 export function messageFields(data: unknown, name: string,
-  options: DeliveryOptions & UniqueOptions): api.Message {
+  options: DeliveryOptions & UniqueOptions, inherited?: string): api.Message {
   const { deliverAt } = options;
   return {
     data: encodeValue(data, name),
@@ -146,7 +150,7 @@ export function messageFields(data: unknown, name: string,
     deliver_at: optionalMs("deliverAt", deliverAt?.valueOf()),
     priority: options.priority,
     group: options.group,
-    tenant: options.tenant,
+    tenant: tenantOf(options.tenant, inherited),
     ttl_ms: lifetimeMs("ttlMs", options.ttlMs),
     headers: options.headers,
   };
@@ -236,24 +240,25 @@ async function sendBatch(core: Core, topic: string, all: api.Message[],
 }
 
 /** @internal */
-export function followUpFields(core: Core,
-  followUps: FollowUp | Iterable<FollowUp> | undefined): api.FollowUp[] | undefined {
+export function followUpFields(core: Core, followUps: FollowUp | Iterable<FollowUp> | undefined,
+  tenant: string | undefined): api.FollowUp[] | undefined {
   const given = followUps ?? [];
   const items = Symbol.iterator in Object(given) ?
     list("publish", given as Iterable<FollowUp>) : [given as FollowUp];
   return items.length === 0 ? undefined : items.map((item, i) => {
     checkOptions(item, FOLLOW_UP_FIELDS);
     const { topic, jobSet, data } = item;
-    const fields = messageFields(data, `publish[${i}].data`, withInjected(core, item));
+    const fields = messageFields(data, `publish[${i}].data`, withInjected(core, item), tenant);
     return { topic, jobset: jobSet, ...fields };
   });
 }
 
 /** @internal */
-export function nextStepFields(core: Core, step: NextStep | undefined,
-  name: string): api.NextStep | undefined {
+export function nextStepFields(core: Core, step: NextStep | undefined, name: string,
+  tenant: string | undefined): api.NextStep | undefined {
   if (step === undefined) return undefined;
   checkOptions(step, NEXT_STEP_FIELDS);
-  const fields = messageFields(step.data, `${name}.data`, withInjected(core, step, TRACE_HEADERS));
+  const fields =
+    messageFields(step.data, `${name}.data`, withInjected(core, step, TRACE_HEADERS), tenant);
   return { topic: step.topic, ...fields };
 }

@@ -17,7 +17,8 @@ const IGNORED = ["not_found", "forbidden"] as const;
 let hasWarned = false;
 
 /** @internal The job whose handler is running. */
-export const currentJob = new AsyncLocalStorage<{ handlerSets(): HandlerSets }>();
+export const currentJob =
+  new AsyncLocalStorage<{ tenant: string | undefined; handlerSets(): HandlerSets }>();
 
 /**
  * The sets that a client has submitted outside any handler since a job last snoozed, oldest first.

@@ -6,6 +6,7 @@ import { withUnknownOutcome } from "../errors";
 import { callOptions, lifetimeMs, optionNames } from "../fields";
 import type * as api from "../generated/api";
 import { peek, PeekOptions } from "./browse";
+import { cancelByKey, statusByKey } from "./by-key";
 
 export interface PauseOptions extends CallOptions {
   /** The pause ends after this time. Default: at `resume`. */
@@ -22,6 +23,8 @@ export interface RemoveOptions extends CallOptions {
   dead?: boolean;
   /** Deletes only the messages in this state. */
   state?: "ready" | "delayed" | "in_flight";
+  /** Deletes the records and results of a tenant's ended jobs instead. */
+  finished?: boolean;
 }
 
 /** An omitted limit is the topic's default for tenants. */
@@ -36,7 +39,7 @@ export interface PlanOptions extends CallOptions {
 
 const PAUSE_OPTIONS = optionNames<PauseOptions>("forMs");
 const REDRIVE_OPTIONS = optionNames<SelectionRedriveOptions>("to");
-const REMOVE_OPTIONS = optionNames<RemoveOptions>("dead", "state");
+const REMOVE_OPTIONS = optionNames<RemoveOptions>("dead", "state", "finished");
 const PLAN_OPTIONS = optionNames<PlanOptions>("inFlightMax", "rateMax", "ratePeriodMs");
 
 /** @internal */
@@ -107,15 +110,28 @@ export class Selection {
   /** Deletes the messages that exist now, as `queue.cancel` does, and returns their number. */
   async remove(options: RemoveOptions = {}): Promise<number> {
     checkOptions(options, REMOVE_OPTIONS);
-    checkDefined(options, "dead", "state");
-    const { dead, state } = options;
+    checkDefined(options, "dead", "state", "finished");
+    const { dead, state, finished } = options;
     return await changeAll((after) =>
-      this.core.request("queue.remove", { ...this.key, dead, state, after }, options));
+      this.core.request("queue.remove", { ...this.key, dead, state, finished, after }, options));
   }
 }
 
+/** What `queue.tenant(NO_TENANT)` supports. */
+export type TenantKeys = Pick<Tenant, "statusByKey" | "cancelByKey">;
+
 /** One tenant of a topic; made by `queue.tenant`. */
 export class Tenant extends Selection {
+  /** Like `queue.statusByKey`, for a key of this tenant. */
+  statusByKey(key: string, options: CallOptions = {}): Promise<api.QueueJobResponse> {
+    return statusByKey(this.core, this.key, key, options);
+  }
+
+  /** Like `queue.cancelByKey`, for a key of this tenant. */
+  cancelByKey(key: string, options: CallOptions = {}): Promise<boolean> {
+    return cancelByKey(this.core, this.key, key, options);
+  }
+
   /** Replaces the tenant's whole plan, which needs at least one limit. */
   async setPlan(plan: PlanOptions): Promise<void> {
     checkOptions(plan, PLAN_OPTIONS);

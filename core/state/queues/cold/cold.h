@@ -282,8 +282,8 @@ static inline bool rk_ref_is_purged(struct rk_ref ref)
 struct rk_ref rk_message_find(const struct rk_machine *machine,
                               const struct rk_delivery_id *id);
 /* The same for a message of this topic. */
-struct rk_ref rk_topic_message(const struct rk_machine *machine, const struct rk_topic *topic,
-                               uint64_t number);
+struct rk_ref rk_topic_message(const struct rk_machine *machine,
+                               const struct rk_topic *topic, uint64_t number);
 /* What the index of a run can tell about a message. */
 struct rk_cold_filter {
     uint8_t flags;        /* it has all of these */

@@ -44,8 +44,8 @@ struct rk_ref rk_message_find(const struct rk_machine *machine,
     return NONE;
 }
 
-struct rk_ref rk_topic_message(const struct rk_machine *machine, const struct rk_topic *topic,
-                               uint64_t number)
+struct rk_ref rk_topic_message(const struct rk_machine *machine,
+                               const struct rk_topic *topic, uint64_t number)
 {
     const struct rk_delivery_id id = {.slot = topic->slot, .message = number};
     const struct rk_ref ref = rk_message_find(machine, &id);

@@ -30,7 +30,7 @@ void rk_lane_encode(struct rk_buf *out, const struct rk_lane *lane)
 {
     rk_buf_varint(out, lane->tenant_id);
     rk_buf_u8(out, lane->priority | (lane->requeue_order != 0 ? RK_LANE_REQUEUED : 0) |
- (lane->is_debounced ? RK_LANE_DEBOUNCED : 0));
+                       (lane->is_debounced ? RK_LANE_DEBOUNCED : 0));
     if (lane->requeue_order != 0) rk_buf_varint(out, lane->requeue_order);
 }
 

@@ -162,7 +162,8 @@ struct draft {
     struct numbered_slot by_id[RK_RUN_SLOTS_MAX];
 };
 
-static uint64_t lane_for(const struct rk_machine *machine, struct draft *draft, const struct rk_message *message)
+static uint64_t lane_for(const struct rk_machine *machine, struct draft *draft,
+                         const struct rk_message *message)
 {
     uint64_t tenant_id =
         message->tenant_size != 0
@@ -172,7 +173,8 @@ static uint64_t lane_for(const struct rk_machine *machine, struct draft *draft, 
                         rk_group_is_hidden(rk_message_group(message));
     const struct rk_lane wanted = {.tenant_id = tenant_id,
                                    .requeue_order = message->requeue_order,
-                                   .priority = message->priority, .is_debounced = is_debounced};
+                                   .priority = message->priority,
+                                   .is_debounced = is_debounced};
     if (wanted.requeue_order != 0) {
         draft->lanes[draft->lane_count] = wanted;
         return draft->lane_count++;
@@ -182,7 +184,7 @@ static uint64_t lane_for(const struct rk_machine *machine, struct draft *draft, 
     for (; draft->lane_table[at] != 0; at = (at + 1) % size) {
         const struct rk_lane *lane = &draft->lanes[draft->lane_table[at] - 1];
         if (lane->tenant_id == tenant_id && lane->priority == message->priority &&
- lane->is_debounced == is_debounced)
+            lane->is_debounced == is_debounced)
             return draft->lane_table[at] - 1u;
     }
     draft->lanes[draft->lane_count++] = wanted;

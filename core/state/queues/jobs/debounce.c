@@ -58,7 +58,8 @@ static bool has_job_in_topic_group(const struct rk_machine *machine,
     return is_in_group(holder_of(machine, topic, key), digest);
 }
 
-struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX], const struct rk_machine *machine,
+struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX],
+                                  const struct rk_machine *machine,
                                   const struct rk_topic *topic, struct rk_key key)
 {
     bool is_own = machine->version >= RK_COMPOSITION_VERSION && key.tenant.size != 0 &&

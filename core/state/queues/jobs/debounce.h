@@ -8,7 +8,8 @@
 #include "state/queues/jobs/jobs.h"
 
 /* The hidden group for a new job with this key. */
-struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX], const struct rk_machine *machine,
+struct rk_slice rk_debounce_group(uint8_t out[RK_GROUP_MAX],
+                                  const struct rk_machine *machine,
                                   const struct rk_topic *topic, struct rk_key key);
 /* The job that a message replaces in the topic, or none. */
 struct rk_ref rk_debounce_target(const struct rk_machine *machine,

@@ -52,7 +52,8 @@ enum rk_status rk_job_taken(struct rk_machine *machine, struct rk_apply *apply,
     struct rk_slice consumer = apply->request->consumer;
     if (consumer.size == 0) consumer = apply->command->client;
     status = rk_job_note_tenant(machine, job, rk_message_tenant(message));
-    return status == RK_OK ? rk_job_text_set(machine, job, RK_JOB_CONSUMER, consumer) : status;
+    return status == RK_OK ? rk_job_text_set(machine, job, RK_JOB_CONSUMER, consumer)
+                           : status;
 }
 
 /* Each: varint begin and end in group time, u8 enum rk_try_end, blobs consumer and reason.

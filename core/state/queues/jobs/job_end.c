@@ -132,7 +132,8 @@ enum rk_status rk_job_end(struct rk_machine *machine, struct rk_apply *apply,
         status = follow_tie(machine, apply, &job, ending_of(state));
     struct rk_job *record = rk_job_find(machine, job.number);
     if (status == RK_OK && record != NULL && rk_ref_exists(job.message))
-        status = rk_job_note_tenant(machine, record, rk_ref_tenant_name(machine, job.message));
+        status =
+            rk_job_note_tenant(machine, record, rk_ref_tenant_name(machine, job.message));
     if (status == RK_OK && record != NULL &&
         (record->state == RK_JOB_LIVE || !rk_ref_exists(job.message)))
         status = record_close(machine, apply, record, state);

@@ -44,8 +44,8 @@ void rk_job_text_take(struct rk_machine *machine, struct rk_job *job,
 RK_MUST_CHECK enum rk_status rk_job_text_set(struct rk_machine *machine, struct rk_job *job,
                                              enum rk_job_text which, struct rk_slice text);
 /* Stores the tenant of its message, unless the job has it. This touches the job. */
-RK_MUST_CHECK enum rk_status rk_job_note_tenant(struct rk_machine *machine, struct rk_job *job,
-                                                struct rk_slice tenant);
+RK_MUST_CHECK enum rk_status rk_job_note_tenant(struct rk_machine *machine,
+                                                struct rk_job *job, struct rk_slice tenant);
 /* Stores the request's value. One request can give megabytes to a thousand jobs, so they
  * share one copy. */
 RK_MUST_CHECK enum rk_status rk_job_value_set(struct rk_machine *machine,

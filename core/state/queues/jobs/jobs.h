@@ -46,9 +46,9 @@ struct rk_job {
     struct rk_list ended;       /* by (ended_ms, id), in rk_queues.ended_jobs */
     struct rk_list topic_ended; /* likewise, among those of its topic */
     struct rk_job_topic *topic;
-    struct rk_list topic_link; /* by id */
+    struct rk_list topic_link;       /* by id */
     struct rk_tree_node tenant_node; /* with RK_JOB_TENANT: see jobs_topics.c */
-    uint8_t key[8];            /* the message's number */
+    uint8_t key[8];                  /* the message's number */
     uint64_t number;
     uint64_t keep_ms;
     uint64_t published_ms, taken_ms, ended_ms; /* group time; the last two may be 0 */
@@ -58,8 +58,8 @@ struct rk_job {
     uint64_t incarnation; /* with RK_JOB_ROUTE: the tie of a set's member, or 0 */
     uint32_t ordinal;
     uint32_t tenant_hash; /* derived */
-    uint8_t state;  /* enum rk_job_state */
-    bool is_pinned; /* its dead letter exists, so it is not among the ended jobs */
+    uint8_t state;        /* enum rk_job_state */
+    bool is_pinned;       /* its dead letter exists, so it is not among the ended jobs */
     uint32_t text_sizes[RK_JOB_TEXTS];
     uint8_t *texts[RK_JOB_TEXTS]; /* blobs, held; the jobs of one ack share their result */
 };
@@ -252,8 +252,9 @@ RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
 void rk_job_tenant_join(struct rk_job *job);
 /* The job of a topic with the lowest number above `after`, among those of a tenant and of
  * the tenants with the same hash. NULL: there is none. */
-struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine, struct rk_slice topic,
-                                      struct rk_slice tenant, uint64_t after);
+struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine,
+                                      struct rk_slice topic, struct rk_slice tenant,
+                                      uint64_t after);
 /* Removes a record. The ID of a pinned one still leads to its dead letter. */
 RK_MUST_CHECK enum rk_status rk_job_evict(struct rk_machine *machine, struct rk_job *job);
 /* Whether `a` precedes `b` among the ended jobs. */

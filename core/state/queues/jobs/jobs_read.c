@@ -168,7 +168,8 @@ enum rk_status rk_job_of_letter(struct rk_machine *machine,
                                .failures = letter.failures,
                                .published_at = letter.published_at,
                                .ended_at = letter.failed_at};
-    if (machine->version >= RK_COMPOSITION_VERSION) out->tenant = rk_message_tenant(message);
+    if (machine->version >= RK_COMPOSITION_VERSION)
+        out->tenant = rk_message_tenant(message);
     reply->job = out;
     return RK_OK;
 }

@@ -101,7 +101,8 @@ void rk_job_relocate(struct rk_relocation *move, struct rk_object *object)
     rk_relink_list(&to->topic_ended, &from->topic_ended);
     rk_relink_list(&to->topic_link, &from->topic_link);
     if (to->text_sizes[RK_JOB_TENANT] != 0)
-        rk_relink_tree(&to->topic->by_tenant, &to->tenant_node, &from->tenant_node, tenant_key);
+        rk_relink_tree(&to->topic->by_tenant, &to->tenant_node, &from->tenant_node,
+                       tenant_key);
 }
 
 enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
@@ -121,8 +122,9 @@ void rk_job_tenant_join(struct rk_job *job)
     rk_tree_insert(&job->topic->by_tenant, &job->tenant_node, tenant_key);
 }
 
-struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine, struct rk_slice topic,
-                                      struct rk_slice tenant, uint64_t after)
+struct rk_job *rk_job_of_tenant_after(const struct rk_machine *machine,
+                                      struct rk_slice topic, struct rk_slice tenant,
+                                      uint64_t after)
 {
     const struct rk_job_topic *jobs = find(machine, topic);
     const struct rk_tree_key from = {(uint32_t)rk_hash(tenant), after, 1};

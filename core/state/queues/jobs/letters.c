@@ -333,7 +333,8 @@ struct rk_ref rk_letter_recalled(const struct rk_machine *machine,
 {
     if (topic == NULL || !rk_is_recall(in) || in->headers.items[1].value.size > RK_NAME_MAX)
         return (struct rk_ref){0};
-    return rk_dedup_holder(machine, topic, (struct rk_key){.name = in->headers.items[1].value});
+    return rk_dedup_holder(machine, topic,
+                           (struct rk_key){.name = in->headers.items[1].value});
 }
 
 enum rk_status rk_letter_receive(struct rk_machine *machine, struct rk_apply *apply,
@@ -372,7 +373,8 @@ enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_message *message, struct rk_topic *home)
 {
     const struct rk_slice letter = rk_message_header(message, RK_HEADER_LETTER);
-    const struct rk_key key = {rk_letter_parse(letter).unique_key, rk_message_tenant(message)};
+    const struct rk_key key = {rk_letter_parse(letter).unique_key,
+                               rk_message_tenant(message)};
     enum rk_status status = RK_OK;
     if (letter.size == 0) return RK_OK;
     if (home != NULL && key.name.size != 0 && message->unique == NULL &&

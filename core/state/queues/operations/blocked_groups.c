@@ -16,16 +16,18 @@ struct search {
 
 static struct rk_ref earlier(struct rk_ref a, struct rk_ref b)
 {
-    return !rk_ref_exists(b) || (rk_ref_exists(a) && rk_ref_order(a) < rk_ref_order(b)) ? a : b;
+    return !rk_ref_exists(b) || (rk_ref_exists(a) && rk_ref_order(a) < rk_ref_order(b)) ? a
+                                                                                        : b;
 }
 
-static struct rk_ref find_blocking(struct rk_selection *selection, struct rk_stretch *stretch,
-                                   const struct rk_topic *topic)
+static struct rk_ref find_blocking(struct rk_selection *selection,
+                                   struct rk_stretch *stretch, const struct rk_topic *topic)
 {
     const struct search *search = RK_CONTAINER(selection, struct search, selection);
     struct rk_ref found = {.hot = rk_index_after(&topic->blocking, stretch->after)};
     for (uint32_t i = 0; i < search->tenant_count; i++) {
-        struct rk_message *next = rk_index_after(&search->tenants[i]->messages, stretch->after);
+        struct rk_message *next =
+            rk_index_after(&search->tenants[i]->messages, stretch->after);
         found = earlier(found, (struct rk_ref){.hot = next});
     }
     for (uint32_t i = 0; i < search->head_count; i++)

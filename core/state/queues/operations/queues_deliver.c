@@ -494,7 +494,8 @@ static enum rk_status delete_by_key(struct rk_machine *machine, struct rk_apply 
         return rk_refuse(apply->reply, RK_ERROR(KEY_NEEDS_TENANT));
     if (!rk_ref_exists(holder) || rk_ref_is_purged(holder))
         return rk_refuse(apply->reply, RK_ERROR(KEY_HOLDER_GONE));
-    const struct rk_ref earlier = rk_debounce_predecessor(machine, holder, request->unique_key);
+    const struct rk_ref earlier =
+        rk_debounce_predecessor(machine, holder, request->unique_key);
     enum rk_status status =
         rk_ref_exists(earlier) ? rk_ref_delete(machine, apply, earlier) : RK_OK;
     apply->reply->deleted = true;

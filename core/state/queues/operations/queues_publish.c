@@ -136,7 +136,8 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
     uint8_t group[RK_GROUP_MAX];
     if (in->replaces) {
         debounced = *in;
-        debounced.group = rk_debounce_group(group, machine, target->topic, unique_key_of(in));
+        debounced.group =
+            rk_debounce_group(group, machine, target->topic, unique_key_of(in));
         in = &debounced;
     }
     return rk_message_store(out, machine, apply, &fields, in, target->tag,
@@ -210,9 +211,10 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
         *number == 0 ? store(machine, apply, target, in, number) : RK_OK;
     if (status != RK_OK || in->publish_id.size == 0) return status;
     /* Also when a unique key refused it: a later repeat gets the same answer. */
-    if (rk_dedup_find(machine, topic, false, publish_id_of(in), apply->now) != 0) return RK_OK;
-    return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, publish_id_of(in), *number,
-                             NULL);
+    if (rk_dedup_find(machine, topic, false, publish_id_of(in), apply->now) != 0)
+        return RK_OK;
+    return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, publish_id_of(in),
+                             *number, NULL);
 }
 
 enum rk_status rk_topic_store(struct rk_machine *machine, struct rk_apply *apply,

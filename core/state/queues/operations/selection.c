@@ -7,7 +7,8 @@
  * nothing else bounds it. */
 enum { LOOKS_MAX = 8192 };
 
-/* A search of the runs counts by the orders that it covers, which are the same on every node.
+/* A search of the runs counts by the orders that it covers, which are the same on every
+ * node.
  */
 enum { ORDERS_PER_LOOK = 128, SEARCHED_ORDERS_MAX = 65536 };
 
@@ -18,8 +19,9 @@ void rk_selection_spend(struct rk_selection *selection, uint64_t looks)
 }
 
 struct rk_ref rk_selection_search_cold(struct rk_selection *selection,
-                                       struct rk_stretch *stretch, const struct rk_topic *topic,
-                                       struct rk_ref found, struct rk_cold_filter filter)
+                                       struct rk_stretch *stretch,
+                                       const struct rk_topic *topic, struct rk_ref found,
+                                       struct rk_cold_filter filter)
 {
     uint64_t last = stretch->after + SEARCHED_ORDERS_MAX;
     if (rk_ref_exists(found) && rk_ref_order(found) < last) last = rk_ref_order(found);
@@ -30,7 +32,8 @@ struct rk_ref rk_selection_search_cold(struct rk_selection *selection,
     return rk_ref_exists(found) ? found : rk_walk_next(&walk);
 }
 
-static struct rk_ref find_in_tenant(struct rk_selection *selection, struct rk_stretch *stretch,
+static struct rk_ref find_in_tenant(struct rk_selection *selection,
+                                    struct rk_stretch *stretch,
                                     const struct rk_topic *topic)
 {
     const struct rk_tenant *tenant = rk_tenant_find(topic, selection->request->tenant);
@@ -95,8 +98,8 @@ void rk_selection_pass(struct rk_selection *selection, uint32_t at, uint64_t ord
     rk_selection_spend(selection, 1);
 }
 
-static struct rk_ref next_candidate(struct rk_selection *selection, struct rk_stretch *stretch,
-                                    struct rk_walk *walk)
+static struct rk_ref next_candidate(struct rk_selection *selection,
+                                    struct rk_stretch *stretch, struct rk_walk *walk)
 {
     if (selection->request->group.size != 0)
         return rk_group_next(walk->topic, selection->digest, stretch->after);
@@ -151,8 +154,8 @@ static enum rk_status remove_records(struct rk_machine *machine, struct rk_apply
     selection.position.stretches[1] = all_of(NULL);
     apply->reply->ok = true;
     for (;;) {
-        struct rk_job *job =
-            rk_job_of_tenant_after(machine, request->topic, request->tenant, stretch->after);
+        struct rk_job *job = rk_job_of_tenant_after(machine, request->topic,
+                                                    request->tenant, stretch->after);
         if (job == NULL || job->number > stretch->end) stretch->after = stretch->end;
         if (stretch->after >= stretch->end || selection.looks_left == 0 ||
             apply->reply->count == request->limit)

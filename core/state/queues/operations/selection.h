@@ -1,7 +1,8 @@
 /* selection.h - inside core/state: the messages of one tenant or one ordering group.
  *
- * api/contracts/selection.h has the rules. A group has an index. A tenant has one of its hot
- * messages, and its cold ones are found in the lanes of the runs, which needs no page. */
+ * api/contracts/selection.h has the rules. A group has an index. A tenant has one of its
+ * hot messages, and its cold ones are found in the lanes of the runs, which needs no page.
+ */
 #ifndef RK_STATE_SELECTION_H
 #define RK_STATE_SELECTION_H
 
@@ -31,8 +32,9 @@ struct rk_ref rk_selection_next(struct rk_selection *selection, uint32_t at,
 /* For `find`, which has searched the indexes in memory: returns `found` or an earlier cold
  * message that passes the filter. A long search stops at some other message. */
 struct rk_ref rk_selection_search_cold(struct rk_selection *selection,
-                                       struct rk_stretch *stretch, const struct rk_topic *topic,
-                                       struct rk_ref found, struct rk_cold_filter filter);
+                                       struct rk_stretch *stretch,
+                                       const struct rk_topic *topic, struct rk_ref found,
+                                       struct rk_cold_filter filter);
 void rk_selection_spend(struct rk_selection *selection, uint64_t looks);
 /* Advances stretch `at` past the message with that order. */
 void rk_selection_pass(struct rk_selection *selection, uint32_t at, uint64_t order);

@@ -92,7 +92,8 @@ uint64_t rk_bucket_wake_at(const struct rk_bucket *bucket, struct rk_rate rate,
     if (rate.max == 0) return 0;
     uint64_t debt = debt_of(bucket, rate, now);
     uint64_t allowed = (rate.max - 1) * rk_period_ms(rate.period_ms);
-    uint64_t at = count_of(bucket, rate, now) >= rate.max ? period_end(bucket, rate.period_ms) : 0;
+    uint64_t at =
+        count_of(bucket, rate, now) >= rate.max ? period_end(bucket, rate.period_ms) : 0;
     if (debt > allowed)
         at = max(at, min(now + divided_up(debt - allowed, rate.max), refilled_at(bucket)));
     return at != 0 ? max(at, now + WAKE_MIN_MS) : 0;

@@ -106,7 +106,8 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
 enum rk_status rk_tenant_reconsider(struct rk_machine *machine, struct rk_tenant *tenant)
 {
     rk_tenant_refresh(tenant);
-    if (machine->version >= RK_CONTROLS_VERSION && rk_bucket_full_at(&tenant->bucket) != 0) {
+    if (machine->version >= RK_CONTROLS_VERSION &&
+        rk_bucket_full_at(&tenant->bucket) != 0) {
         enum rk_status status = rk_object_touch(machine, &tenant->object);
         if (status != RK_OK) return status;
         throttle(machine, tenant, rk_tenant_limits(tenant).rate);

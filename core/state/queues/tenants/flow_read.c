@@ -55,8 +55,8 @@ static void keep_largest(struct rk_reply *reply, uint64_t limit)
     if (reply->tenant_count > limit) reply->tenant_count = (uint32_t)limit;
 }
 
-/* The reply has space for 2 * limit lines, and is cut back whenever it is full. A tenant that
- * is too small rules out all below it in the heap. */
+/* The reply has space for 2 * limit lines, and is cut back whenever it is full. A tenant
+ * that is too small rules out all below it in the heap. */
 static void collect(struct rk_reply *reply, const struct rk_heap *heap, uint64_t limit)
 {
     const struct rk_tenant_line *smallest = NULL;

@@ -42,7 +42,7 @@ static enum rk_status tenant_enter(struct rk_tenant **out, struct rk_machine *ma
                                    struct rk_flow *flow, struct rk_slice name, uint64_t id)
 {
     if (rk_heap_reserve(&flow->returned, flow->by_name.count + 1) != RK_OK ||
- rk_heap_reserve(&flow->by_size, flow->by_name.count + 1) != RK_OK)
+        rk_heap_reserve(&flow->by_size, flow->by_name.count + 1) != RK_OK)
         return RK_ENOMEM;
     struct rk_tenant *tenant = rk_calloc(1, sizeof(*tenant) + name.size);
     if (tenant == NULL) return RK_ENOMEM;
