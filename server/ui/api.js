@@ -100,7 +100,13 @@ async function deleteMessages(ids, isDead) {
   const { results } = await call("/queue/delete", { ids, ...isDead && { dead: true } });
   return results.filter(result => result.deleted).length;
 }
-const peekMessages = request => callExact("/queue/peek", { ...request, report_failures: true });
+/* A topic with a dead_topic rejects a search for its own letters if it has none. Its page links to
+ * that topic instead. */
+const peekMessages = request => callExact("/queue/peek", { ...request, report_failures: true })
+  .catch(error => {
+    if (error.code === "invalid" && error.problem.field === "dead") return { messages: [] };
+    throw error;
+  });
 const jobCall = (path, body) => optional(callExact(path, body));
 
 const byPrefix = "Your token is limited to certain name prefixes. Enter one of them in the search box.";

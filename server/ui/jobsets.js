@@ -68,7 +68,8 @@ const jobSetButtons = set => [
   canCancel(set) && button("Cancel set …", () => cancelJobSet(set), { class: "danger" })];
 
 const jobSetRow = set => [
-  [jobSetLink(set.topic, set.name), jobSetTag(set)],
+  [jobSetLink(set.topic, set.name), jobSetTag(set),
+    set.tenant && el("small", null, "Tenant ", name(set.tenant))],
   topicLink(set.topic), jobSetProgress(set), worry(set.dead), relative(set.created_at),
   actions(jobSetButtons(set))];
 
@@ -101,7 +102,7 @@ async function jobSetsView({ query }) {
       : "No job sets. A job set runs a next step when all of its jobs have ended.";
   return [heading,
     el("div", { class: "bar" },
-      searchBox(jobSetList, "Search job sets", "Filter by name or topic")),
+      searchBox(jobSetList, "Search job sets", "Filter by name, topic or tenant")),
     table([{ text: "Job set" }, { text: "Topic", wide: 1 }, { text: "Progress" },
       { text: "Failed", n: 1 }, { text: "Created", wide: 1 }, { text: "", wide: 1 }],
     sets.map(jobSetRow), { label: "Job sets", empty }),
@@ -154,7 +155,8 @@ async function jobSetView({ parts: [topic, setName], path }) {
   const set = await call("/jobset/info", { topic, name: setName });
   return [el("h1", null, link("Job sets", "jobsets"), " / ", name(setName), jobSetTag(set)),
     jobSetNotice(set),
-    facts([["Topic", topicLink(topic)], ["Progress", jobSetProgress(set)],
+    facts([["Topic", topicLink(topic)], set.tenant && ["Tenant", name(set.tenant)],
+      ["Progress", jobSetProgress(set)],
       ["Pending", count(set.pending)], ["Done", count(set.done)], ["Failed", worry(set.dead)],
       ["Removed", count(set.removed)], ["Created", moment(set.created_at)],
       set.ended_at && ["Ended", moment(set.ended_at)],

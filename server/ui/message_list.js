@@ -94,6 +94,8 @@ function messageColumns(messages) {
       && { text: "Tenant", wide: 1, cell: selectorCell("tenant") },
     messages.some(message => message.group)
       && { text: "Group", wide: 1, cell: selectorCell("group") },
+    messages.some(message => message.unique_key)
+      && { text: "Unique key", wide: 1, cell: message => name(message.unique_key ?? "") },
     { text: "Deliveries", n: 1, wide: 1, cell: message => count(message.attempt) },
     (viewed.isDead || messages.some(reasonOf)) && { text: "Failure reason", wide: 1,
       cell: message => name(firstLine(reasonOf(message) ?? "")) },

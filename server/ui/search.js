@@ -88,7 +88,7 @@ function updateSearch(ids) {
 function searchForm(hasReasons) {
   const box = el("input", {
     type: "search", id: "search", "aria-label": "Search messages", title: "Keyboard shortcut: /",
-    placeholder: "Payload, reason, ID, tenant or group", maxlength: 512,
+    placeholder: "Payload, reason, ID, key, tenant or group", maxlength: 512,
     autocomplete: "off", spellcheck: "false",
   });
   box.value = viewed.search;

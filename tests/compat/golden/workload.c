@@ -472,6 +472,10 @@ static void note_entry(struct workload *workload)
     request.name = RK_SLICE_LITERAL("root");
     request.resource = RK_SLICE_LITERAL("r1");
     request.owner = RK_SLICE_LITERAL("127.0.0.1:7");
+    request.tenant = RK_SLICE_LITERAL("a");
+    request.group = RK_SLICE_LITERAL("g1");
+    RK_SET(&request, BY_TENANT);
+    RK_SET(&request, BY_GROUP);
     RK_SET(&request, NUMBER);
     RK_SET(&request, NAME);
     RK_SET(&request, RESOURCE);

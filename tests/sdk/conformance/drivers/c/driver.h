@@ -42,6 +42,9 @@ extern const struct operation client_operations[], lock_operations[], queue_oper
     schedule_operations[], cache_operations[], callback_operations[], jobset_operations[],
     tenant_operations[];
 
+/* tenants.c. The field `tenant`, in which "-" stands for RUKUN_NO_TENANT. */
+const char *tenant_of(const struct command *command);
+
 /* main.c */
 
 /* Exits after a failure of the driver itself. */

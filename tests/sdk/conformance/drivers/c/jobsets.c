@@ -41,7 +41,8 @@ static rukun_status jobset_submit(struct command *command)
     rukun_publish_opts each;
     rukun_publish_opts_init(&each);
     each.unique = text_of(command, "unique");
-    opts.jobs = each.unique != NULL ? &each : NULL;
+    each.tenant = tenant_of(command);
+    opts.jobs = each.unique != NULL || each.tenant != NULL ? &each : NULL;
     if (flag_of(command, "bad_options")) opts.struct_size = 0;
     rukun_jobset_info info = {0};
     rukun_status status = rukun_jobset_submit(command->client, text_of(command, "topic"),

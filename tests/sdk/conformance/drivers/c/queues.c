@@ -176,6 +176,7 @@ void follow_ups_of(struct follow_ups *out, const json_t *items)
         rukun_publish_opts_init(&out->opts[i]);
         unique_of(&out->opts[i], &item);
         out->opts[i].jobset = text_of(&item, "jobset");
+        out->opts[i].tenant = tenant_of(&item);
         out->items[i] = (rukun_follow_up){
             text_of(&item, "topic"), message_of(field_of(&item, "data")), &out->opts[i]};
     }

@@ -3,6 +3,12 @@
 
 #include <string.h>
 
+const char *tenant_of(const struct command *command)
+{
+    const char *tenant = text_of(command, "tenant");
+    return tenant != NULL && strcmp(tenant, "-") == 0 ? RUKUN_NO_TENANT : tenant;
+}
+
 static rukun_selection selection_of(const struct command *command)
 {
     bool is_tenant = strcmp(text_of(command, "by"), "tenant") == 0;
@@ -76,6 +82,7 @@ static rukun_status selection_remove(struct command *command)
     rukun_remove_opts opts;
     rukun_remove_opts_init(&opts);
     if (field_of(command, "state") != NULL) opts.state = RUKUN_STATE_DELAYED;
+    opts.finished = flag_of(command, "finished");
     opts.dead = flag_of(command, "dead");
     uint64_t count = 0;
     rukun_status status =
@@ -156,9 +163,9 @@ static rukun_status queue_blocked_groups(struct command *command)
 static rukun_status queue_status_by_key(struct command *command)
 {
     rukun_list *list = NULL;
-    rukun_status status =
-        rukun_queue_status_by_key(&list, command->client, text_of(command, "topic"),
-                                  text_of(command, "unique"), &command->err);
+    const char *topic = text_of(command, "topic"), *key = text_of(command, "unique");
+    const char *tenant = tenant_of(command);
+    rukun_status status = tenant != NULL ? rukun_tenant_status_by_key(&list, command->client, topic, tenant, key, &command->err) : rukun_queue_status_by_key(&list, command->client, topic, key, &command->err);
     if (status != RUKUN_OK) return status;
     result_set(command, "message_id", json_string(rukun_list_job(list)->message_id));
     result_set(command, "state", json_string(rukun_list_job(list)->state));
@@ -169,9 +176,9 @@ static rukun_status queue_status_by_key(struct command *command)
 static rukun_status queue_cancel_by_key(struct command *command)
 {
     int deleted = 0;
-    rukun_status status =
-        rukun_queue_cancel_by_key(command->client, text_of(command, "topic"),
-                                  text_of(command, "unique"), &deleted, &command->err);
+    const char *topic = text_of(command, "topic"), *key = text_of(command, "unique");
+    const char *tenant = tenant_of(command);
+    rukun_status status = tenant != NULL ? rukun_tenant_cancel_by_key(command->client, topic, tenant, key, &deleted, &command->err) : rukun_queue_cancel_by_key(command->client, topic, key, &deleted, &command->err);
     result_set(command, "existed", json_boolean(deleted));
     return status;
 }

@@ -58,13 +58,14 @@ type command struct {
 	TimeoutMs                            millis  `json:"timeout_ms"`
 	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {
-		Topic, Jobset, Unique string
-		Replace               bool
-		Data                  value
+		Topic, Jobset, Unique, Tenant string
+		Replace bool
+		Data value
 	}
 
 	By            string
 	Dead, Replace bool
+	Finished bool
 	DelayMaxMs    millis  `json:"delay_max_ms"`
 	ForMs         *millis `json:"for_ms"`
 	InFlightMax   int64   `json:"in_flight_max"`

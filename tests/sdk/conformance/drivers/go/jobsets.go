@@ -14,7 +14,7 @@ var jobSetHandlers = map[string]handler{
 		for _, item := range c.Items {
 			items = append(items, item.native)
 		}
-		options := rukun.JobSetOptions{KeyByData: c.KeyByData, Jobs: rukun.PublishOptions{Unique: c.Unique},
+		options := rukun.JobSetOptions{KeyByData: c.KeyByData, Jobs: rukun.PublishOptions{Unique: c.Unique, Tenant: tenantOf(c.Tenant)},
 			OnComplete: &rukun.Message{Topic: *c.To, Data: c.Data.native}, SkipVerify: c.Verify != nil && !*c.Verify}
 		if c.KeyField != "" {
 			options.Key = func(job any) string { return fmt.Sprint(job.(map[string]any)[c.KeyField]) }

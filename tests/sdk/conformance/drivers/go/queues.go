@@ -261,7 +261,8 @@ func (c *command) ackOptions() (options rukun.AckOptions) {
 	options.Result = c.Value.native
 	for _, item := range c.Publish {
 		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native,
-			Options: rukun.PublishOptions{JobSet: item.Jobset, Unique: item.Unique, Replace: item.Replace}})
+			Options: rukun.PublishOptions{JobSet: item.Jobset, Unique: item.Unique, Replace: item.Replace,
+				Tenant: tenantOf(item.Tenant)}})
 	}
 	return options
 }

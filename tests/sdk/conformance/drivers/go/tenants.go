@@ -46,7 +46,7 @@ var tenantHandlers = map[string]handler{
 		return fields{"count": count}, err
 	},
 	"selection.remove": func(ctx context.Context, c *command) (fields, error) {
-		count, err := c.selection().Remove(ctx, rukun.RemoveOptions{Dead: c.Dead, State: c.State})
+		count, err := c.selection().Remove(ctx, rukun.RemoveOptions{Dead: c.Dead, State: c.State, Finished: c.Finished})
 		return fields{"count": count}, err
 	},
 	"tenant.set_plan": func(ctx context.Context, c *command) (fields, error) {
@@ -79,13 +79,32 @@ var tenantHandlers = map[string]handler{
 		return fields{"items": items}, err
 	},
 	"queue.status_by_key": func(ctx context.Context, c *command) (fields, error) {
-		status, err := c.queue().StatusByKey(ctx, c.Unique)
+		status, err := c.keys().StatusByKey(ctx, c.Unique)
 		return fields{"message_id": status.ID, "state": status.State}, err
 	},
 	"queue.cancel_by_key": func(ctx context.Context, c *command) (fields, error) {
-		existed, err := c.queue().CancelByKey(ctx, c.Unique)
+		existed, err := c.keys().CancelByKey(ctx, c.Unique)
 		return fields{"existed": existed}, err
 	},
+}
+
+func tenantOf(name string) string {
+	if name == "-" {
+		return rukun.NoTenant
+	}
+	return name
+}
+
+type keyScope interface {
+	StatusByKey(ctx context.Context, key string) (api.QueueJobResponse, error)
+	CancelByKey(ctx context.Context, key string) (bool, error)
+}
+
+func (c *command) keys() keyScope {
+	if c.Tenant == "" {
+		return c.queue()
+	}
+	return c.queue().Tenant(tenantOf(c.Tenant))
 }
 
 func (c *command) selection() *rukun.Selection {

@@ -98,8 +98,16 @@ operations["queue.take"] = function(command)
     return { jobs = taken }
 end
 
+function common.tenant_name(name)
+    local sdk = package.loaded["rukun.resty"] or package.loaded.rukun
+    return name == "-" and sdk.NO_TENANT or name
+end
+
 function common.follow_ups(items)
-    for _, item in ipairs(items or {}) do item.data, item.raw = decode(item.data) end
+    for _, item in ipairs(items or {}) do
+        item.data, item.raw = decode(item.data)
+        item.tenant = common.tenant_name(item.tenant)
+    end
     return { publish = items }
 end
 
@@ -168,13 +176,18 @@ operations["queue.subscriptions"] = function(command)
     return { to = topics }
 end
 
+local function keys_of(command)
+    local queue = queue_of(command)
+    return command.tenant and queue:tenant(common.tenant_name(command.tenant)) or queue
+end
+
 operations["queue.status_by_key"] = function(command)
-    local job = check(queue_of(command):status_by_key(command.unique))
+    local job = check(keys_of(command):status_by_key(command.unique))
     return { message_id = job.id, state = job.state }
 end
 
 operations["queue.cancel_by_key"] = function(command)
-    return { existed = check(queue_of(command):cancel_by_key(command.unique)) }
+    return { existed = check(keys_of(command):cancel_by_key(command.unique)) }
 end
 
 -- plans, pauses and selections -----------------------------------------------------------
@@ -210,7 +223,7 @@ operations["selection.redrive"] = function(command)
 end
 
 operations["selection.remove"] = function(command)
-    local options = { state = command.state, dead = command.dead }
+    local options = { state = command.state, dead = command.dead, finished = command.finished }
     return { count = check(selection_of(command):remove(options)) }
 end
 

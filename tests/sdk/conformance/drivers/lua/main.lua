@@ -270,6 +270,7 @@ operations["jobset.submit"] = function(command)
     end
     local info = check(set_of(command):submit(items, {
         verify = command.verify, key_by_data = command.key_by_data, unique = command.unique,
+        tenant = common.tenant_name(command.tenant),
         key = field and function(item) return item[field] end,
         raw = function(item) return is_raw[item] end,
         on_complete = { topic = command.to, data = (decode(command.data)) },

@@ -55,7 +55,7 @@ def encode(value: Any) -> Fields:
 
 
 def follow_up(item: Fields) -> rukun.Message:
-    return rukun.Message(item["topic"], decode(item["data"]),
+    return rukun.Message(item["topic"], decode(item["data"]), tenant=tenant_of(item),
                          **options(item, "jobset", "unique", "replace"))
 
 
@@ -433,7 +433,7 @@ class Commands(TenantCommands):
         field, abort_to = command.get("key_field"), command.get("abort_to")
         info = await done(self._jobset(command).submit(
             map(decode, command["items"]), **options(command, "verify", "key_by_data", "unique"),
-            key=field and (lambda item: item[field]),
+            key=field and (lambda item: item[field]), tenant=tenant_of(command),
             on_abort=abort_to and rukun.Message(abort_to, None),
             on_complete=rukun.Message(command["to"], decode(command["data"]))))
         return {"state": info.state, "total": info.total, "created": info.created}
@@ -553,3 +553,4 @@ class Commands(TenantCommands):
     async def cache_add(self, command: Fields) -> Fields:
         return {"value": encode(await done(
             self.cache(command).add(command["key"], decode(command["delta"]))))}
+, tenant_of

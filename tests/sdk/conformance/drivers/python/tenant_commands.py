@@ -5,6 +5,8 @@ from __future__ import annotations
 import inspect
 from typing import Any
 
+import rukun
+
 Fields = dict[str, Any]
 
 
@@ -18,6 +20,10 @@ def options(command: Fields, *names: str) -> Fields:
             else command[name] for name in names if name in command}
 
 
+def tenant_of(command: Fields) -> Any:
+    return rukun.NO_TENANT if command.get("tenant") == "-" else command.get("tenant")
+
+
 class TenantCommands:
     def queue(self, command: Fields) -> Any:
         raise NotImplementedError
@@ -28,6 +34,10 @@ class TenantCommands:
 
     def _tenant(self, command: Fields) -> Any:
         return self.queue(command).tenant(command.get("name"))
+
+    def _keys(self, command: Fields) -> Any:
+        queue = self.queue(command)
+        return queue.tenant(tenant_of(command)) if "tenant" in command else queue
 
     async def queue_set_rates(self, command: Fields) -> None:
         await done(self.queue(command).configure(**{
@@ -50,7 +60,7 @@ class TenantCommands:
 
     async def selection_remove(self, command: Fields) -> Fields:
         return {"count": await done(
-            self._selection(command).remove(**options(command, "state", "dead")))}
+            self._selection(command).remove(**options(command, "state", "dead", "finished")))}
 
     async def tenant_set_plan(self, command: Fields) -> None:
         await done(self._tenant(command).set_plan(
@@ -69,8 +79,8 @@ class TenantCommands:
         return {"items": await done(self.queue(command).blocked_groups())}
 
     async def queue_status_by_key(self, command: Fields) -> Fields:
-        status = await done(self.queue(command).status_by_key(command.get("unique")))
+        status = await done(self._keys(command).status_by_key(command.get("unique")))
         return {"message_id": status.id, "state": status.state}
 
     async def queue_cancel_by_key(self, command: Fields) -> Fields:
-        return {"existed": await done(self.queue(command).cancel_by_key(command.get("unique")))}
+        return {"existed": await done(self._keys(command).cancel_by_key(command.get("unique")))}

@@ -3,8 +3,9 @@
 import type { Client } from "rukun";
 import { decode, Value } from "./values";
 
-export type FollowUps =
-  { topic: string; data: Value; jobset?: string; unique?: string; replace?: boolean }[];
+export type FollowUps = {
+  topic: string; data: Value; jobset?: string; unique?: string; replace?: boolean; tenant?: string;
+}[];
 
 /** The fields of all commands. One that is not optional here is present where it is needed. */
 export interface Command {
@@ -31,6 +32,7 @@ export interface Command {
   quick?: boolean; jobset?: string; verify?: boolean; echo?: boolean;
   key_field?: string; key_by_data?: boolean; abort_to?: string; state?: "running";
   by?: "tenant" | "group"; dead?: boolean; replace?: boolean; delay_max_ms?: number;
+  finished?: boolean;
   for_ms?: number; in_flight_max?: number; rate_max?: number; rate_period_ms?: number;
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;

@@ -2,6 +2,7 @@
 
 import type { JobSet } from "rukun";
 import { Command, defined, Handlers, Task } from "./command";
+import { tenantOf } from "./tenants";
 import { decode, encode } from "./values";
 
 function setOf({ topic, name }: Command, { client }: Task): JobSet {
@@ -14,7 +15,7 @@ export const jobSetHandlers: Handlers = {
     const { state, total, created } = await setOf(c, task).submit(c.items.map(decode), {
       onComplete: { topic: c.to, data: decode(c.data) }, verify: c.verify,
       onAbort: c.abort_to ? { topic: c.abort_to, data: null } : undefined,
-      keyByData: c.key_by_data,
+      keyByData: c.key_by_data, tenant: tenantOf(c.tenant),
       ...c.bad_options && { unknown: true }, ...c.unique !== undefined && { unique: c.unique },
       key: field ? (job) => (job as Record<string, number>)[field] ?? "" : undefined,
     });

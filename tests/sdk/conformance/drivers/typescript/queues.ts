@@ -3,6 +3,7 @@
 import type { api, FollowUp, Job, Limiter, RukunError } from "rukun";
 import { CallbackError, Command, defined, FollowUps, Handlers, lookUp } from "./command";
 import { layer, scope } from "./middleware";
+import { tenantOf } from "./tenants";
 import { decode, encode, Value } from "./values";
 
 const jobs = new Map<string, Job>();
@@ -18,8 +19,8 @@ function keep(job: Job): object {
 }
 
 function* followUps(items: FollowUps): Generator<FollowUp> {
-  for (const { topic, data, jobset, unique, replace } of items) {
-    yield { topic, data: decode(data), jobSet: jobset, unique, replace };
+  for (const { topic, data, jobset, unique, replace, tenant } of items) {
+    yield { topic, data: decode(data), jobSet: jobset, unique, replace, tenant: tenantOf(tenant) };
   }
 }
 

@@ -1,7 +1,16 @@
 // The commands for plans, pauses, selections, and jobs by their unique key.
 
-import type { Client, Selection } from "rukun";
+import { type Client, NO_TENANT, type Selection, type TenantKeys, type TenantName } from "rukun";
 import { Command, defined, Handlers } from "./command";
+
+export function tenantOf(name: string | undefined): TenantName | undefined {
+  return name === "-" ? NO_TENANT : name;
+}
+
+function keys(c: Command, client: Client): TenantKeys {
+  const [queue, tenant] = [client.queue(c.topic), tenantOf(c.tenant)];
+  return tenant === undefined ? queue : queue.tenant(tenant);
+}
 
 function selection({ topic, by = "tenant", name }: Command, client: Client): Selection {
   return client.queue(topic)[by](name);
@@ -37,7 +46,8 @@ export const tenantHandlers: Handlers = {
 
   async "selection.remove"(c, { client }) {
     const state = c.state as "delayed" | undefined;
-    return { count: await selection(c, client).remove(defined({ dead: c.dead, state })) };
+    const options = defined({ dead: c.dead, finished: c.finished, state });
+    return { count: await selection(c, client).remove(options) };
   },
 
   "tenant.set_plan": (c, { client }) => client.queue(c.topic).tenant(c.name).setPlan(
@@ -57,10 +67,10 @@ export const tenantHandlers: Handlers = {
     ({ items: await collect(client.queue(c.topic).blockedGroups()) }),
 
   async "queue.status_by_key"(c, { client }) {
-    const { id, state } = await client.queue(c.topic).statusByKey(c.unique as string);
+    const { id, state } = await keys(c, client).statusByKey(c.unique as string);
     return { message_id: id, state };
   },
 
   "queue.cancel_by_key": async (c, { client }) =>
-    ({ existed: await client.queue(c.topic).cancelByKey(c.unique as string) }),
+    ({ existed: await keys(c, client).cancelByKey(c.unique as string) }),
 };
