@@ -17,12 +17,13 @@ LEFT_OUT = {
     "after", "limit", "wait_ms", "after_revision", "deliver_at", "cron", "timezone",  # page or wait
     "fence", "fence_name", "to",  # concern whole topics
     "client", "seq", "first_unanswered", "deadline_ms", "position", "forward",  # belong to any call
-    "messages", "results", "data_base64", "value_base64",  # are other forms of a field
+    "messages", "results", "json_values", "v",  # are other forms of a field
     "added", "digest", "incarnation", "origin", "jobset_offset", "jobset_checksum",  # resume a submit
     "jobset_incarnation", "jobset_keys", "jobset_hashes", "use_reserve",
 }
 #: Members of a response that depend on time, or on the whole topic.
-UNSTABLE = {"after", "examined", "revision", "incarnation", "origin", "idle_ms", "bytes", "consumer"}
+UNSTABLE = {"after", "examined", "revision", "incarnation", "origin", "idle_ms", "bytes", "consumer",
+            "position"}
 WEIGHTS = {"queue.publish": 12, "take": 5, "queue.ack": 5, "queue.nack": 3, "queue.job": 3,
            "queue.resume": 3, "queue.peek": 2, "jobset.open": 2, "schedule.set": 2}
 
@@ -40,11 +41,15 @@ def choices_of(schema):
     return [True, False] if schema.get("type") == "boolean" else schema.get("enum")
 
 
+def is_left_out(field):
+    return field in LEFT_OUT or field.endswith(("_json", "_base64"))
+
+
 def unplanned_fields(schemas):
-    known = LEFT_OUT | set(Actor(None, "", "", 0, {}).values(""))
+    known = Actor(None, "", "", 0, {}).values("")
     return {f"{name}: {field}" for name, schema in schemas.items()
             for field, kind in schema["properties"].items()
-            if field not in known and not choices_of(kind)}
+            if not (field in known or choices_of(kind) or is_left_out(field))}
 
 
 def call_to_the_end(rpc, operation, **fields):
@@ -115,13 +120,14 @@ class Actor:
         addresses = [field for field in ADDRESSES if field in kinds]
         # The tenant of a new message, set or schedule is no alternative to its other fields.
         creates = "priority" in kinds or "on_complete" in kinds
-        chosen = {*schema.get("required", ()), "topic", "every_ms",
+        chosen = {*schema.get("required", ()), "topic", "every_ms", "value",
                   *(addresses if creates else [self.random.choice(addresses)])}
         if creates:
             chosen.add("data")
         if "tenant" in chosen:
             chosen.add("unique_key")
-        chosen |= {field for field in kinds if field not in {*ADDRESSES, "unique_key", *LEFT_OUT}
+        chosen |= {field for field in kinds if field not in {*ADDRESSES, "unique_key"}
+                   and not is_left_out(field)
                    and self.random.random() < (0.6 if field == "unique" else 0.2)}
         if "rate_max" in chosen:
             chosen.add("rate_period_ms")  # The default period would end during the test.

@@ -30,11 +30,11 @@ class Experiment:
             self.rpc.close()
         self.rpc = self.alone.rpc = self.beside.rpc = self.other.rpc = node.connect()
 
-    def run(self):
+    def run(self, may_take=True):
         for _ in range(STEPS):
             self.other.step(may_take=False)
-            self.alone.step()
-            self.beside.step(self.other)
+            self.alone.step(may_take=may_take)
+            self.beside.step(self.other, may_take)
             assert self.beside.outcomes[-1] == self.alone.outcomes[-1]
 
     def restrict_other(self, verb, **fields):
@@ -56,7 +56,7 @@ class Experiment:
 
 
 def test_the_histories_use_every_field(cluster):
-    assert unplanned_fields(operations(cluster["n1"])) == set()
+    assert not (fields := unplanned_fields(operations(cluster["n1"]))), " ".join(sorted(fields))
 
 
 def test_a_neighbor_changes_no_outcome(cluster):
@@ -77,11 +77,11 @@ def test_with_jobs_on_disk(fresh):
     filler = {"data": "x" * 100_000, "tenant": "filler", "delay_ms": DAY}
     # The largest topic goes to disk first, and its newest messages before the others.
     rpc.call("queue.publish", topic=topic, messages=[filler] * 20)
-    experiment.run()
+    experiment.run(may_take=False)
     for number in range(40):
         rpc.call("queue.publish", topic=f"filler{number}", messages=[filler] * 5)
-    wait_until(lambda: any(line["topic"] == topic and line["disk_messages"] > 20
-                           for line in rpc.call("queue.find")["topics"]), what="jobs on disk")
+    wait_until(lambda: rpc.call("queue.find", prefix=topic)["topics"][0]["disk_messages"] > 20,
+               what="jobs on disk")
     experiment.finish()
 
 
@@ -101,7 +101,6 @@ def test_through_a_restore_and_migrations(tmp_path):
         with start(tmp_path / "redis", definitions, url_of(redis)) as nodes:
             experiment.move_to(nodes["n1"])
             experiment.run()
-            nodes["n1"].stop()
         migrate(url_of(redis), "--to", last, "--definitions", definitions)
     with start(tmp_path / "embedded", last) as nodes:
         experiment.move_to(nodes["n1"])

@@ -206,15 +206,21 @@ static void test_rate_max(void **state)
     assert_string_equal(take(bench, 20), "----");
     bench_restore(bench);
     (void)was_woken(bench);
-    bench_pass(bench, 249);
+    bench_pass(bench, 999);
     assert_false(was_woken(bench));
     assert_string_equal(take(bench, 20), "");
     bench_pass(bench, 1);
     assert_true(was_woken(bench));
-    assert_int_equal(q_ready(bench, "t"), 1);
-    assert_string_equal(take(bench, 20), "-");
-    bench_pass(bench, 20000);
+    assert_int_equal(q_ready(bench, "t"), 4);
     assert_string_equal(take(bench, 20), "----");
+    bench_pass(bench, 20000);
+    assert_string_equal(take(bench, 1), "-");
+
+    /* The next period cannot use its allowance right after the rest of this one. */
+    bench_pass(bench, 999);
+    assert_string_equal(take(bench, 20), "---");
+    bench_pass(bench, 1);
+    assert_string_equal(take(bench, 20), "-");
 }
 
 static void test_a_tenant_keeps_its_rate_while_it_has_no_messages(void **state)
