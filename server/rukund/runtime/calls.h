@@ -20,7 +20,7 @@ struct rk_waits {
     uint64_t poll_size;       /* of all others */
     uint64_t unmeasured_size; /* of those that began after `measured_us` */
     uint64_t measured_us;
-    uint32_t reserve_count;
+    uint64_t reserve_size; /* of those beyond their share */
 };
 
 struct rk_calls {
@@ -53,6 +53,8 @@ uint32_t rk_calls_count(const struct rk_calls *calls);
  * counted nor logged. */
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request);
+/* Whether the node has the memory for a wait, on a connection that has so many already. */
+bool rk_calls_may_wait(struct rk_calls *calls, enum rk_op op, uint32_t other_waits);
 /* Passes a call that access control has allowed to the broker. */
 void rk_calls_submit(struct rk_calls *calls, uint64_t number,
                      const struct rk_request *request);

@@ -7,18 +7,21 @@
 /* Measured on a node that is also the leader, and rounded up. */
 enum {
     WAIT_SIZE = 2560,
-    HELD_SIZE = 7 << 10, /* for each module of the broker that holds the request */
+    HELD_SIZE = 9 << 10, /* for each module of the broker that holds the request */
     TOPIC_SIZE = 1280,   /* for each topic of a consume from several */
+    REDIS_TOPIC_SIZE = 3584,
 };
 
-static uint32_t size_of(const struct rk_request *request)
+static uint32_t size_of(const struct rk_calls *calls, const struct rk_request *request)
 {
+    uint32_t topic_size =
+        calls->services->engine->ops->has_host_data ? TOPIC_SIZE : REDIS_TOPIC_SIZE;
     switch (request->op) {
     case RK_OP_QUEUE_JOB: return 2 * HELD_SIZE;
     case RK_OP_QUEUE_WATCH:
     case RK_OP_JOBSET_INFO: return HELD_SIZE;
     default:
-        return request->topics.count > 0 ? HELD_SIZE + request->topics.count * TOPIC_SIZE
+        return request->topics.count > 0 ? HELD_SIZE + request->topics.count * topic_size
                                          : WAIT_SIZE;
     }
 }
@@ -28,16 +31,25 @@ static uint64_t *total_of(struct rk_waits *waits, const struct rk_call *call)
     return call->op == RK_OP_LOCK_ACQUIRE ? &waits->lock_size : &waits->poll_size;
 }
 
-static bool is_within_share(struct rk_waits *waits, const struct rk_memory *memory,
-                            const struct rk_call *call)
+static bool is_within_share(struct rk_calls *calls, enum rk_op op)
 {
+    struct rk_waits *waits = &calls->waits;
+    const struct rk_memory *memory = calls->services->pressure->memory;
     if (waits->measured_us != memory->looked_us) waits->unmeasured_size = 0;
     waits->measured_us = memory->looked_us;
-    if (call->op == RK_OP_LOCK_ACQUIRE)
+    if (op == RK_OP_LOCK_ACQUIRE)
         return rk_memory_admits(memory, waits->lock_size, waits->unmeasured_size);
     return memory->bound == 0 ||
            waits->poll_size <=
                rk_polls_share(memory->bound, memory->used + waits->unmeasured_size);
+}
+
+bool rk_calls_may_wait(struct rk_calls *calls, enum rk_op op, uint32_t other_waits)
+{
+    return is_within_share(calls, op) ||
+           rk_waiters_reserve_admits(calls->services->pressure->memory->bound,
+                                     (uint32_t)(calls->waits.reserve_size / WAIT_SIZE),
+                                     other_waits);
 }
 
 void rk_calls_wait_error(struct rk_reply *out, enum rk_op op)
@@ -52,15 +64,12 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
                          struct rk_request *request)
 {
     struct rk_waits *waits = &calls->waits;
-    const struct rk_memory *memory = calls->services->pressure->memory;
-    bool has_share = is_within_share(waits, memory, call);
-    if (has_share ||
-        rk_waiters_reserve_admits(memory->bound, waits->reserve_count, call->other_waits)) {
-        call->wait_size = size_of(request);
-        call->is_in_reserve = !has_share;
+    if (rk_calls_may_wait(calls, request->op, call->other_waits)) {
+        call->wait_size = size_of(calls, request);
+        call->is_in_reserve = !is_within_share(calls, request->op);
         *total_of(waits, call) += call->wait_size;
         waits->unmeasured_size += call->wait_size;
-        waits->reserve_count += call->is_in_reserve;
+        if (call->is_in_reserve) waits->reserve_size += call->wait_size;
         return true;
     }
     if (request->op == RK_OP_QUEUE_CONSUME) {
@@ -77,7 +86,7 @@ bool rk_calls_wait_begin(struct rk_calls *calls, struct rk_call *call,
 void rk_calls_wait_end(struct rk_calls *calls, struct rk_call *call)
 {
     *total_of(&calls->waits, call) -= call->wait_size;
-    calls->waits.reserve_count -= call->is_in_reserve;
+    if (call->is_in_reserve) calls->waits.reserve_size -= call->wait_size;
     call->wait_size = 0;
     call->is_in_reserve = call->is_denied_wait = false;
 }
