@@ -23,6 +23,7 @@ from . import _rukun
 from ._base import stored_names as _stored_names, values as _values
 from ._base.extensions import Extension
 from ._base.serializers import Serializer, TypedSerializer
+from ._base.tenancy import NO_TENANT, NoTenant
 from ._connection.base_client import deadline
 from ._connection.reports import CallInfo, Connection
 from .caches.cache import Cache, Entry
@@ -64,7 +65,7 @@ __all__ = [
     "Connection", "JobStatus", "JobTimeout", "Snooze", "Published", "JobSet", "JobSetInfo",
     "HungHandlers",
     "JobSetResult", "Extension", "AsyncTicket", "JobFailed", "Task", "Ticket", "Selection",
-    "Tenant",
+    "Tenant", "NO_TENANT", "NoTenant",
 ]
 
 _stored_names.keep_in_pickles(CallInfo, Connection, Decision, Entry, Extension, Leader, Message,

@@ -175,6 +175,7 @@ class JobStatus:
     tries: list[Failure] = dataclasses.field(default_factory=list)
     #: The message ID. Only `Queue.status_by_key` sets it.
     id: str | None = None
+    tenant: str | None = None
 
     @property
     def has_ended(self) -> bool:
@@ -210,6 +211,7 @@ class JobSetInfo:
     bytes: int = 0
     #: Whether its results were evicted to free memory.
     shrunk: bool = False
+    tenant: str | None = None
 
     @property
     def has_ended(self) -> bool:

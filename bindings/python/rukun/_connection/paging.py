@@ -111,9 +111,9 @@ def change_all(operation: str, **fields: Any) -> Steps[int]:
             return total
 
 
-def cancel(topic: str, id: str, field: str = "id") -> Steps[bool]:
+def cancel(topic: str, **job: str) -> Steps[bool]:
     try:
-        return bool((yield "queue.delete", {"topic": topic, field: id})["deleted"])
+        return bool((yield "queue.delete", {"topic": topic, **job})["deleted"])
     except errors.Gone:
         return False
 

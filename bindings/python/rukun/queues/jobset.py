@@ -6,6 +6,7 @@ from collections.abc import AsyncIterable, Iterable, Iterator, Mapping
 from typing import Any, Literal
 
 from .._base import values
+from .._base.tenancy import NoTenant, tenant_of
 from .._base.values import Duration
 from .._connection import paging, tracing, waits
 from .._connection.base_client import BaseClient
@@ -35,7 +36,7 @@ class JobSet:
                on_success: Message | None = None, ttl: Duration | None = None,
                keep: Duration | None = None, verify: bool = True, group: str | None = None,
                delay: Duration = 0, priority: int = 0, headers: Mapping[str, str] | None = None,
-               tenant: str | None = None, on_abort: Message | None = None,
+               tenant: str | NoTenant | None = None, on_abort: Message | None = None,
                key: KeyFunction | None = None, key_by_data: bool = False) -> JobSetInfo:
         """Opens the set, adds a job for each item and seals it. Until the seal, a repeat adds the
         jobs that are missing. Without keys, it raises unless the list begins with the set's jobs.
@@ -48,13 +49,17 @@ class JobSet:
         key_by_data: uses an item's data and its occurrence as its key.
         verify: with False, a repeat compares neither the jobs nor the next steps. Without keys,
             it skips as many items as the set has jobs, so the list must not change.
-        group, delay, priority, headers, tenant: apply to each job, as in `Queue.publish`.
+        group, delay, priority, headers: apply to each job, as in `Queue.publish`.
+        tenant: of the set and of each job. If the set's name contains the calling job's message
+            ID, the default is that job's tenant.
 
         The other arguments are those of `open`."""
         check_jobs(jobs, Iterable)
+        tenant = tenant_of(tenant, retention.inherited_tenant(self.name))
         with tracing.send("submit", self.topic):
             submission = Submission(
-                self._client._codec, self._opening(on_complete, on_success, on_abort, ttl, keep),
+                self._client._codec,
+                self._opening(on_complete, on_success, on_abort, ttl, keep, tenant),
                 publish_options(None, group, delay, priority, headers=headers, tenant=tenant),
                 verify, keys_of(key, key_by_data))
             if (earlier := paging.run(submission.begin(),
@@ -69,26 +74,29 @@ class JobSet:
 
     def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
              ttl: Duration | None = None, keep: Duration | None = None,
-             on_abort: Message | None = None) -> JobSetInfo:
+             on_abort: Message | None = None,
+             tenant: str | NoTenant | None = None) -> JobSetInfo:
         """Creates the set, or returns the existing one. Add jobs with `publish(jobset=name)`.
-        It raises Exists if the set has other next steps.
+        It raises Exists if the set has other next steps, or another tenant.
 
         on_complete: published once, when the set is sealed and no job is pending.
         on_success: published once, when the set is sealed and every job is done.
         on_abort: published once, if the set is cancelled or expires.
         ttl: an unsealed set expires this long after its last addition. Default: 7 days.
-        keep: how long the set and its results last after its end. Default: 7 days."""
-        return JobSetInfo._of(self._client.call(
-            "jobset.open", **self._opening(on_complete, on_success, on_abort, ttl, keep)))
+        keep: how long the set and its results last after its end. Default: 7 days.
+        tenant: of the set, and the default of its next steps."""
+        return JobSetInfo._of(self._client.call("jobset.open", **self._opening(
+            on_complete, on_success, on_abort, ttl, keep, tenant_of(tenant))))
 
     def _opening(self, on_complete: Message | None, on_success: Message | None,
-                 on_abort: Message | None, ttl: Duration | None,
-                 keep: Duration | None) -> dict[str, Any]:
+                 on_abort: Message | None, ttl: Duration | None, keep: Duration | None,
+                 tenant: str | None) -> dict[str, Any]:
+        codec = self._client._codec
         return values.options(
-            **self._key,
-            on_complete=steps.next_step(self._client._codec, on_complete, "on_complete"),
-            on_success=steps.next_step(self._client._codec, on_success, "on_success"),
-            on_abort=steps.next_step(self._client._codec, on_abort, "on_abort"),
+            **self._key, tenant=tenant,
+            on_complete=steps.next_step(codec, on_complete, "on_complete", tenant),
+            on_success=steps.next_step(codec, on_success, "on_success", tenant),
+            on_abort=steps.next_step(codec, on_abort, "on_abort", tenant),
             ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"),
             keep_ms=None if keep is None else values.milliseconds(keep, "keep"))
 

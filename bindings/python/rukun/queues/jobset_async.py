@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterable, AsyncIterator, Iterable, Mapping
 from typing import Any, Literal
 
+from .._base.tenancy import NoTenant, tenant_of
 from .._base.values import Duration
 from .._connection import paging, tracing, waits
 from .._connection.calls import Calls
@@ -37,12 +38,14 @@ class JobSet:
                      ttl: Duration | None = None, keep: Duration | None = None, verify: bool = True,
                      group: str | None = None, delay: Duration = 0, priority: int = 0,
                      headers: Mapping[str, str] | None = None,
-                     tenant: str | None = None, on_abort: Message | None = None,
+                     tenant: str | NoTenant | None = None, on_abort: Message | None = None,
                      key: KeyFunction | None = None, key_by_data: bool = False) -> JobSetInfo:
         jobsets.check_jobs(jobs, Iterable, AsyncIterable)
+        tenant = tenant_of(tenant, retention.inherited_tenant(self.name))
         with tracing.send("submit", self.topic):
             submission = Submission(
-                self._codec, self._inner._opening(on_complete, on_success, on_abort, ttl, keep),
+                self._codec,
+                self._inner._opening(on_complete, on_success, on_abort, ttl, keep, tenant),
                 publish_options(None, group, delay, priority, headers=headers, tenant=tenant),
                 verify, keys_of(key, key_by_data))
             if (earlier := await paging.run_async(submission.begin(),
@@ -58,9 +61,10 @@ class JobSet:
 
     async def open(self, *, on_complete: Message | None = None, on_success: Message | None = None,
                    ttl: Duration | None = None, keep: Duration | None = None,
-                   on_abort: Message | None = None) -> JobSetInfo:
-        return JobSetInfo._of(await self._call(
-            "jobset.open", **self._inner._opening(on_complete, on_success, on_abort, ttl, keep)))
+                   on_abort: Message | None = None,
+                   tenant: str | NoTenant | None = None) -> JobSetInfo:
+        return JobSetInfo._of(await self._call("jobset.open", **self._inner._opening(
+            on_complete, on_success, on_abort, ttl, keep, tenant_of(tenant))))
 
     async def seal(self) -> JobSetInfo:
         return JobSetInfo._of(await self._call("jobset.seal", **self._inner._key))

@@ -12,6 +12,7 @@ from typing import Any
 from .. import _rukun
 from .._base import values
 from .._base.serializers import Codec
+from .._base.tenancy import NoTenant, tenant_of
 from .._base.values import Duration
 from .._connection import tracing
 
@@ -48,8 +49,8 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
                     unique_until: str = "acked",
                     deliver_at: datetime.datetime | float | None = None,
                     fence: int | None = None, fence_name: str | None = None,
-                    tenant: str | None = None, jobset: str | None = None, replace: bool = False,
-                    delay_max: Duration | None = None) -> dict[str, Any]:
+                    tenant: str | NoTenant | None = None, jobset: str | None = None,
+                    replace: bool = False, delay_max: Duration | None = None) -> dict[str, Any]:
     """Converts the options of `Queue.publish` to those of librukun."""
     carried: dict[str, str] = {}
     for inject in _carriers:
@@ -75,7 +76,7 @@ def publish_options(id: str | None = None, group: str | None = None, delay: Dura
         deliver_at_ms=None if deliver_at is None
         else values.moment(deliver_at, "deliver_at"),
         fence=values.number(fence, "fence"), fence_name=fence_name,
-        publish_id=id, group=group, tenant=tenant, jobset=jobset,
+        publish_id=id, group=group, tenant=tenant_of(tenant), jobset=jobset,
         priority=values.number(priority, "priority", 0) or None,
         delay_ms=values.milliseconds(delay, "delay") or None,
         ttl_ms=values.optional(ttl, "ttl"))
@@ -104,37 +105,49 @@ class Message:
     """A follow-up message for `Job.ack`, the next step of a job set, or an item of `publish_many`.
     It has the options of `Queue.publish` except the fence:
 
-        job.ack(publish=[rukun.Message("mail", {"order": 42}, delay=60)])"""
+        job.ack(publish=[rukun.Message("mail", {"order": 42}, delay=60)])
+
+    Without `tenant`, a follow-up has that of its job, and a next step that of its set."""
+
+    _inherits_tenant = True
 
     def __init__(self, topic: str, data: Any, *, id: str | None = None, group: str | None = None,
                  delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
                  headers: Mapping[str, str] | None = None, unique: str | None = None,
                  unique_until: str = "acked", deliver_at: datetime.datetime | float | None = None,
-                 tenant: str | None = None, jobset: str | None = None, replace: bool = False,
-                 delay_max: Duration | None = None):
+                 tenant: str | NoTenant | None = None, jobset: str | None = None,
+                 replace: bool = False, delay_max: Duration | None = None):
         self.topic = topic
         self.data = data
         with tracing.create(topic):
             self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
                                             unique_until, deliver_at, tenant=tenant, jobset=jobset,
                                             replace=replace, delay_max=delay_max)
+        self._inherits_tenant = tenant is None
         self._own_headers = frozenset(headers or ())
         if (created := created_by_handler.get()) is not None and not created:
             created.append(True)
+
+    def _options_under(self, tenant: str | None) -> dict[str, Any]:
+        """The options, in a job or a set of this tenant."""
+        if tenant is None or not self._inherits_tenant:
+            return self._options
+        return {"tenant": tenant} | self._options
 
     def __repr__(self) -> str:
         return f"<rukun.Message to {self.topic!r}>"
 
 
-def ack_arguments(codec: Codec, result: Any,
-                  publish: Message | Iterable[Message]) -> tuple[Any, list[Any]]:
+def ack_arguments(codec: Codec, result: Any, publish: Message | Iterable[Message],
+                  tenant: str | None) -> tuple[Any, list[Any]]:
     """Returns the result and the follow-ups in the form that librukun takes."""
     follow_ups = []
     for message in publish if isinstance(publish, Iterable) else [publish]:
         if not isinstance(message, Message):
             raise TypeError("publish: expected rukun.Message(topic, data) or a list of them, got "
                             f"{type(message).__name__}")
-        follow_ups.append((message.topic, codec.encode(message.data), message._options))
+        follow_ups.append((message.topic, codec.encode(message.data),
+                           message._options_under(tenant)))
     if result is None:
         return None, follow_ups
     return (values.to_json(codec.to_json(result)).encode(), _rukun.JSON), follow_ups

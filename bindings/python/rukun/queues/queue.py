@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import _rukun, errors, records
 from .._base import unset, values
+from .._base.tenancy import NoTenant
 from .._base.values import Duration
 from .._connection import paging, tracing, waits
 from .._connection.base_client import BaseClient
@@ -256,7 +257,7 @@ class Queue(Consumer):
         deliver_at: not before this time: a datetime with its zone, or seconds since 1970.
         fence: of the lock that this writer holds; StaleFence if the topic, or fence_name,
             has seen a higher one.
-        tenant: within a priority, the tenants of a topic take turns.
+        tenant: within a priority, the tenants of a topic take turns. Each has its own IDs and keys.
         jobset: the name of an open job set that the message joins.
         replace: debounces. A waiting job with the key `unique` takes this data and these options.
             If that job is in flight, this message waits for it.
@@ -412,16 +413,17 @@ class Queue(Consumer):
     def cancel(self, id: str) -> bool:
         """Deletes the job in any state, and returns whether it existed. A running handler sees
         `Job.is_cancelled`. The ID of another topic's job raises Invalid."""
-        return paging.run(paging.cancel(self._topic, id), self._client.call)
+        return paging.run(paging.cancel(self._topic, id=id), self._client.call)
 
     def status_by_key(self, key: str) -> records.JobStatus:
-        """The status and `id` of the job that holds a unique key. NotFound: no job holds it."""
+        """The status and `id` of the job that holds a unique key. NotFound: no job holds it.
+        In a topic with jobs of tenants, a miss is Invalid; use `Tenant.status_by_key` there."""
         return self._status(self._client.call("queue.job", topic=self._topic,
                                               unique_key=required_name(key, "key")))
 
     def cancel_by_key(self, key: str) -> bool:
         """Cancels the job that holds a unique key, and a debounced job that it waits for."""
-        return paging.run(paging.cancel(self._topic, required_name(key, "key"), "unique_key"),
+        return paging.run(paging.cancel(self._topic, unique_key=required_name(key, "key")),
                           self._client.call)
 
     def redrive(self, *, to: str | None = None, limit: int | None = None,
@@ -471,7 +473,7 @@ class Queue(Consumer):
         return paging.run(paging.listing("queue.subscriptions", "subscriptions",
                                          topic=self._topic), self._client.call)
 
-    def tenant(self, name: str) -> Tenant:
+    def tenant(self, name: str | NoTenant) -> Tenant:
         """One tenant of the topic, which need not have messages. No I/O."""
         return Tenant(self, name)
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from .. import _rukun, errors, records
 from .._base import values
+from .._base.tenancy import NoTenant
 from .._base.values import Duration
 from .._connection import paging, tracing, waits
 from .._connection.calls import Calls
@@ -280,7 +281,7 @@ class Queue(Consumer):
         return Updates(self.topic, id, timeout, self._inner._status).asynchronous(self._calls.call)
 
     async def cancel(self, id: str) -> bool:
-        return await paging.run_async(paging.cancel(self.topic, id), self._calls.call)
+        return await paging.run_async(paging.cancel(self.topic, id=id), self._calls.call)
 
     async def status_by_key(self, key: str) -> records.JobStatus:
         return self._inner._status(
@@ -288,7 +289,7 @@ class Queue(Consumer):
 
     async def cancel_by_key(self, key: str) -> bool:
         return await paging.run_async(
-            paging.cancel(self.topic, required_name(key, "key"), "unique_key"), self._calls.call)
+            paging.cancel(self.topic, unique_key=required_name(key, "key")), self._calls.call)
 
     async def redrive(self, *, to: str | None = None, limit: int | None = None,
                       ids: Iterable[str] | None = None, data: Any = ...) -> int:
@@ -313,7 +314,7 @@ class Queue(Consumer):
         return await paging.run_async(paging.listing("queue.subscriptions", "subscriptions"),
                                       self._call)
 
-    def tenant(self, name: str) -> Tenant:
+    def tenant(self, name: str | NoTenant) -> Tenant:
         return Tenant(self._inner.tenant(name), self._calls)
 
     def group(self, name: str) -> Selection:

@@ -6,6 +6,7 @@ from typing import Any, Literal, Protocol
 
 from .. import records
 from .._base import values
+from .._base.tenancy import NO_TENANT, NoTenant
 from .._base.values import Duration
 from .._connection import paging
 from .._connection.base_client import BaseClient
@@ -23,6 +24,8 @@ class Queue(Protocol):
 
     def _peek(self, dead: bool, limit: int, state: State | None, search: str | None,
               **selector: str) -> paging.Steps[list[dict[str, Any]]]: ...
+
+    def _status(self, response: dict[str, Any]) -> records.JobStatus: ...
 
 
 def required_name(given: Any, name: str) -> str:
@@ -46,12 +49,17 @@ def plan_fields(in_flight_max: int | None, rate_max: int | None,
                           rate_period_ms=values.optional(rate_period, "rate_period"))
 
 
+def removal(state: State | None, dead: bool, finished: bool) -> paging.Steps[int]:
+    return paging.change_all("queue.remove", state=state, dead=dead, finished=finished or None)
+
+
 class Selection:
     """The messages of one ordering group or tenant; made by `Queue.group` and `Queue.tenant`."""
 
-    def __init__(self, queue: Queue, selector: str, name: str):
+    def __init__(self, queue: Queue, selector: str, name: str | NoTenant):
         self._queue = queue
-        self._selector = {selector: required_name(name, selector)}
+        has_none = selector == "tenant" and name is NO_TENANT  # only requests by key accept that
+        self._selector = {selector: "" if has_none else required_name(name, selector)}
         self._key = {"topic": queue.topic, **self._selector}
 
     def _call(self, operation: str, **fields: Any) -> dict[str, Any]:
@@ -79,12 +87,14 @@ class Selection:
         to: any topic. By default, each dead letter returns to the topic that it came from."""
         return paging.run(paging.change_all("queue.redrive", to=to), self._call)
 
-    def remove(self, *, state: State | None = None, dead: bool = False) -> int:
+    def remove(self, *, state: State | None = None, dead: bool = False,
+               finished: bool = False) -> int:
         """Deletes the messages that exist now, as `Queue.cancel` does, and returns their number.
 
         state: deletes only the messages in this state.
-        dead: deletes dead letters instead."""
-        return paging.run(paging.change_all("queue.remove", state=state, dead=dead), self._call)
+        dead: deletes dead letters instead.
+        finished: deletes the records and results of a tenant's ended jobs instead."""
+        return paging.run(removal(state, dead, finished), self._call)
 
     def __repr__(self) -> str:
         ((selector, name),) = self._selector.items()
@@ -92,10 +102,21 @@ class Selection:
 
 
 class Tenant(Selection):
-    """One tenant of a topic; made by `Queue.tenant`."""
+    """One tenant of a topic; made by `Queue.tenant`. `NO_TENANT` supports only the calls by key."""
 
-    def __init__(self, queue: Queue, name: str):
+    def __init__(self, queue: Queue, name: str | NoTenant):
         super().__init__(queue, "tenant", name)
+
+    def status_by_key(self, key: str) -> records.JobStatus:
+        """Like `Queue.status_by_key`, for a key of this tenant."""
+        return self._queue._status(self._call("queue.job", unique_key=required_name(key, "key")))
+
+    def cancel_by_key(self, key: str) -> bool:
+        """Like `Queue.cancel_by_key`, for a key of this tenant."""
+        return paging.run(self._cancel(key), self._queue._client.call)
+
+    def _cancel(self, key: str) -> paging.Steps[bool]:
+        return paging.cancel(**self._key, unique_key=required_name(key, "key"))
 
     def set_plan(self, *, in_flight_max: int | None = None, rate_max: int | None = None,
                  rate_period: Duration | None = None) -> None:

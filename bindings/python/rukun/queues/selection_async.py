@@ -36,9 +36,9 @@ class Selection:
     async def redrive(self, *, to: str | None = None) -> int:
         return await paging.run_async(paging.change_all("queue.redrive", to=to), self._call)
 
-    async def remove(self, *, state: State | None = None, dead: bool = False) -> int:
-        return await paging.run_async(paging.change_all("queue.remove", state=state, dead=dead),
-                                      self._call)
+    async def remove(self, *, state: State | None = None, dead: bool = False,
+                     finished: bool = False) -> int:
+        return await paging.run_async(selection.removal(state, dead, finished), self._call)
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
@@ -48,6 +48,13 @@ class Tenant(Selection):
     """See `rukun.Tenant`."""
 
     _inner: selection.Tenant
+
+    async def status_by_key(self, key: str) -> records.JobStatus:
+        return self._inner._queue._status(
+            await self._call("queue.job", unique_key=selection.required_name(key, "key")))
+
+    async def cancel_by_key(self, key: str) -> bool:
+        return await paging.run_async(self._inner._cancel(key), self._calls.call)
 
     async def set_plan(self, *, in_flight_max: int | None = None, rate_max: int | None = None,
                        rate_period: Duration | None = None) -> None:

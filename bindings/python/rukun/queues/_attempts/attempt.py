@@ -121,10 +121,10 @@ class Attempt:
     _span: tracing.Span | None = None
     _failure: tracing.Failure | None = None  # only until the span ends: its traceback has the job
 
-    def __init__(self, client: BaseClient, message_id: str):
+    def __init__(self, client: BaseClient, message_id: str, tenant: str | None = None):
         self.client = client
         #: The job sets that the handler has submitted or waited for.
-        self.sets = retention.HandlerSets(message_id)
+        self.sets = retention.HandlerSets(message_id, tenant)
         #: The unfinished calls of an asyncio job. See `settlements`.
         self.settlements: list[Any] = []
         self._process = process.current()

@@ -67,7 +67,7 @@ class BaseJob:
     def __init__(self, client: BaseClient, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
                  keepalive: Any = None, topic: str = "", tenant: str | None = None):
-        self._attempt = Attempt(client, message_id)
+        self._attempt = Attempt(client, message_id, tenant)
         self._keepalive = keepalive  # librukun extends the job while this is referenced
         self.headers = headers or {}
         self.topic = topic

@@ -38,7 +38,7 @@ def ack(job: BaseJob, result: Any = None,
             raise
     if publish is not None:
         attempt.move(State.ACK_TRIED)
-        value, messages = ack_arguments(codec, result, publish)
+        value, messages = ack_arguments(codec, result, publish, job.tenant)
         return Request("queue_ack_publish", (job.id, value, messages), "done",
                        has_follow_ups=bool(messages),
                        adds_data=bool(messages or (job.jobset and value)))

@@ -24,9 +24,10 @@ current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
 class HandlerSets:
     """The sets that one run of a job has submitted or waited for."""
 
-    __slots__ = ("has_waited", "lacks_space", "_owner", "_names")
+    __slots__ = ("has_waited", "lacks_space", "tenant", "_owner", "_names")
 
-    def __init__(self, message_id: str):
+    def __init__(self, message_id: str, tenant: str | None):
+        self.tenant = tenant  # the job's
         self.has_waited = False
         self.lacks_space = False  # one of its own sets has met backpressure
         self._owner = message_id
@@ -50,6 +51,12 @@ class HandlerSets:
                 with contextlib.suppress(errors.NotFound):
                     yield "jobset.retain", {"topic": topic, "name": name, "owner": self._owner,
                                             "ttl_ms": _TTL_MS_MIN}
+
+
+def inherited_tenant(name: str) -> str | None:
+    """The tenant of the calling job, if a set of this name is its own."""
+    sets = current.get()
+    return sets.tenant if sets is not None and sets.owns(name) else None
 
 
 class UnownedSets:

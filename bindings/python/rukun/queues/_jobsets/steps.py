@@ -22,14 +22,15 @@ _TRACE_HEADERS = ("traceparent", "tracestate", "baggage")
 to_sorted_json = json.JSONEncoder(sort_keys=True, separators=(",", ":")).encode
 
 
-def next_step(codec: Codec, message: Message | None, name: str) -> Fields | None:
+def next_step(codec: Codec, message: Message | None, name: str,
+              tenant: str | None) -> Fields | None:
     """The cluster compares a repeated step by its bytes, so its keys are sorted."""
     if message is None:
         return None
     if not isinstance(message, Message):
         raise TypeError(f"{name}: expected rukun.Message(topic, data), got "
                         f"{type(message).__name__}")
-    fields = dict(request_fields(message._options), topic=message.topic)
+    fields = dict(request_fields(message._options_under(tenant)), topic=message.topic)
     fields["headers"] = {key: text for key, text in fields.get("headers", {}).items()
                          if key in message._own_headers or key in _TRACE_HEADERS}
     fields.update(json.loads(to_sorted_json(payload_of(*codec.encode(message.data)))))

@@ -71,7 +71,7 @@ class Submission:
             self._owner, self._own_keys = sets, self._keys or Keys(None)
             with contextlib.suppress(errors.NotFound, errors.Forbidden):
                 info = yield "jobset.info", self._key
-                if info["state"] not in ("open", "expired"):
+                if info["state"] not in ("open", "expired") and not self._is_foreign(info):
                     is_checked = self._verify and info["state"] != "cancelled" and \
                         (yield from self._read_hashes(info["added"]))
                     self._submitted = JobSetInfo._of(info | {"created": False})
@@ -111,7 +111,13 @@ class Submission:
         except errors.Exists:
             if self._verify:
                 raise
-        return (yield from self._request("jobset.info", self._key))  # it keeps its steps
+            info = yield from self._request("jobset.info", self._key)  # it keeps its steps
+            if self._is_foreign(info):
+                raise
+            return info
+
+    def _is_foreign(self, info: Fields) -> bool:
+        return len({self._opening.get("tenant"), info.get("tenant")} - {None}) > 1
 
     def add(self, data: Any) -> bool:
         """Returns whether `flush` must follow."""

@@ -53,7 +53,7 @@ def find(job: BaseJob, result: Any) -> list[Any]:
 
 def publishes(job: BaseJob, messages: list[Any]) -> list[Request]:
     """The requests for follow-ups that come after the handler's own ack. Each can be repeated."""
-    _, follow_ups = ack_arguments(job._attempt.client._codec, None, messages)
+    _, follow_ups = ack_arguments(job._attempt.client._codec, None, messages, job.tenant)
     return [Request("queue_publish", (topic, data, {"publish_id": f"{job.id}/{index}", **options}),
                     "done")
             for index, (topic, data, options) in enumerate(follow_ups)]

@@ -83,7 +83,7 @@ class Dispatcher:
         if not self._middleware:
             return result
         if messages := follow_ups.find(job, result):
-            ack_arguments(attempt.client._codec, None, messages)
+            ack_arguments(attempt.client._codec, None, messages, job.tenant)
         elif attempt.state in (State.ACK_TRIED, State.DECLINED, State.CUT_SHORT):
             raise RuntimeError(attempt.settling_error)
         return messages
