@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 void describe_reply(struct rk_buf *out, const struct rk_reply *reply)
 {
@@ -72,8 +73,43 @@ static void query(struct twins *twins, struct rk_machine *machine,
         out->topics[i].oldest_ms = 0;
 }
 
+/* The search of the runs has other candidates than the indexes in memory, so its pages end
+ * elsewhere. Together, they have the same lines. */
+static void describe_groups(struct rk_buf *out, struct twins *twins, struct rk_machine *machine,
+                            struct rk_request request)
+{
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    uint8_t cursor[RK_NAME_MAX];
+    do {
+        struct rk_reply page;
+        query(twins, machine, &request, &arena, &page);
+        if (page.status != RK_OK) describe_reply(out, &page);
+        for (uint32_t i = 0; i < page.group_count; i++)
+            describe_reply(out, &(struct rk_reply){.op = page.op, .is_bulk = true,
+                                                   .groups = &page.groups[i], .group_count = 1});
+        if (page.after.size != 0) memcpy(cursor, page.after.data, page.after.size);
+        request.after = rk_slice_of(cursor, page.after.size);
+    } while (request.after.size != 0);
+    rk_arena_fini(&arena);
+}
+
+static void compare_groups(struct twins *twins, const struct rk_request *request)
+{
+    struct rk_buf plain = {0}, cold = {0};
+    describe_groups(&plain, twins, twins->plain, *request);
+    describe_groups(&cold, twins, twins->cold, *request);
+    expect_equal(&plain, &cold, "blocked groups");
+    rk_buf_fini(&plain);
+    rk_buf_fini(&cold);
+}
+
 void compare_query(struct twins *twins, const struct rk_request *request)
 {
+    if (request->op == RK_OP_QUEUE_GROUPS) {
+        compare_groups(twins, request);
+        return;
+    }
     struct rk_arena arenas[2];
     struct rk_reply plain, cold;
     struct rk_buf texts[2] = {0};

@@ -336,9 +336,7 @@ static void control(struct workload *work)
     } else if (op == RK_OP_QUEUE_PAUSE) {
         request.for_ms = chance(twins, 30) ? 0 : any_duration(work);
     } else if (op != RK_OP_QUEUE_RESUME) {
-        /* A full page of groups cannot tell whether a further group on disk is hidden. */
-        request.limit =
-            op == RK_OP_QUEUE_GROUPS ? RK_BATCH_MAX : ONE_OF(twins, 1, 7, RK_BATCH_MAX);
+        request.limit = ONE_OF(twins, 1, 7, RK_BATCH_MAX);
     }
     twins_call(twins, &request);
 }
