@@ -101,7 +101,9 @@ def test_a_removal_asks_on_a_terminal(shell, answer, left):
     "remove t", "remove t --group=", "pause t --tenant a --group b", "pause t --duration 0",
     "plan t a", "plan t a --rate-max none", "plan t a --remove --rate-max 1",
     "redrive t id --tenant a", "publish t 1 --replace", "publish t 1 --unique k --delay-max 1s",
-    "publish t --lines --unique k", "job t --unique=", "cancel t u --unique k"])
+    "publish t --lines --unique k", "job t --unique=", "cancel t u --unique k",
+    "job id --tenant a", "cancel id --tenant a", "remove t --group g --finished",
+    "remove t --tenant a --finished --dead"])
 def test_misuse_is_rejected(shell, line):
     assert shell.run("rukun", "queue", *line.split()).returncode == 64
 
@@ -119,3 +121,26 @@ def test_a_debounced_job_is_found_and_cancelled_by_its_key(shell):
     assert waited.returncode == 75 and "delayed" in waited.stdout
     assert [shell.run("rukun", "queue", "cancel", topic, *key).returncode
             for _ in range(2)] == [0, 1]
+
+
+def test_a_key_is_looked_up_in_its_tenant(shell):
+    topic, key = shell.name(), ("--unique", "doc")
+    ids = {tenant: queue(shell, "publish", topic, "1", *key, *["--tenant", tenant] * bool(tenant))
+           for tenant in ("", "acme", "globex")}
+    assert {line["unique_key"] for line in parsed(shell, "peek", topic)["messages"]} == {"doc"}
+    for tenant, id in ids.items():
+        assert parsed(shell, "job", topic, *key, "--tenant", tenant)["id"] == id
+        assert [shell.run("rukun", "queue", "cancel", topic, *key, "--tenant", tenant).returncode
+                for _ in range(2)] == [0, 1]
+        if not tenant:
+            assert "tenant" in shell.run("rukun", "queue", "job", topic, *key).stderr
+
+
+def test_the_records_of_a_tenant_are_removed(shell):
+    topic = shell.name()
+    queue(shell, "configure", topic, "--keep", "1h")
+    fill(shell, topic, 2, tenant="acme")
+    shell.call("queue.ack", id=shell.call("queue.consume", topic=topic)["id"])
+    assert queue(shell, "remove", topic, "--tenant", "acme", "--finished") == \
+        f"Deleted 1 job record from topic {topic}."
+    assert shell.call("queue.info", topic=topic)["ready"] == 1

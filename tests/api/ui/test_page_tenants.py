@@ -102,3 +102,15 @@ def test_actions_on_a_selection_spare_the_rest(node, open_page, tmp_path, select
     shows(page, "#notes", "Deleted 2 messages.")
     info = ok(node, "queue.info", topic=topic)
     assert (info["ready"], info["dead"]) == (0, 2)
+
+
+def test_keys_and_the_tenants_of_sets_are_shown_and_searched(node, open_page):
+    for tenant, key in ("acme", MARKUP), ("globex", "other"):
+        publish(node, "keyed", 1, tenant=tenant, unique={"key": key})
+        ok(node, "jobset.open", topic="keyed", name=f"set-{len(tenant)}", tenant=tenant)
+    page = open_page("topics/keyed?search=" + urllib.parse.quote(MARKUP))
+    shows(page, MESSAGES, MARKUP, "acme")
+    has_rows(page, MESSAGES, 1)
+    page = open_page("jobsets?search=globex")
+    shows(page, "[aria-label='Job sets']", "set-6", "Tenant globex")
+    has_rows(page, "[aria-label='Job sets']", 1)

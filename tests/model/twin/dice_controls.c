@@ -65,7 +65,10 @@ static void do_selection(struct dice *dice)
     select_any(dice, &request);
     request.limit = once_in(dice, 2) ? RK_BATCH_MAX : 1 + pick(dice, 3);
     RK_SET(&request, LIMIT);
-    if (request.op != RK_OP_QUEUE_REDRIVE) {
+    if (request.op == RK_OP_QUEUE_REMOVE && request.tenant.size != 0 && once_in(dice, 3)) {
+        request.finished = true;
+        request.limit = RK_BATCH_MAX; /* the engines visit the records in different orders */
+    } else if (request.op != RK_OP_QUEUE_REDRIVE) {
         MAYBE(dead, DEAD, true);
         MAYBE(state, STATE, (uint8_t)(1 + pick(dice, 3)));
     }
@@ -89,6 +92,7 @@ static void do_by_key(struct dice *dice)
         request_of(dice, once_in(dice, 3) ? RK_OP_QUEUE_DELETE : RK_OP_QUEUE_JOB);
     request.unique_key = any_name(dice);
     RK_SET(&request, BY_KEY);
+    MAYBE(tenant, BY_TENANT, once_in(dice, 4) ? RK_SLICE_LITERAL("") : any_name(dice));
     send_pages(dice, &request);
 }
 

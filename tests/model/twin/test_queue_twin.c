@@ -356,6 +356,7 @@ static void do_set(struct dice *dice)
         if (!once_in(dice, 4)) request.on_complete = &steps[0];
         if (!once_in(dice, 4)) request.on_success = &steps[1];
         if (once_in(dice, 2)) request.on_abort = &steps[2];
+        MAYBE(tenant, BY_TENANT, any_name(dice));
         MAYBE(checksum, ORIGIN, UINT32_MAX - pick(dice, 9));
         request.ttl_ms = 100 + pick(dice, 1500);
         request.keep_ms = 100 + pick(dice, 600);

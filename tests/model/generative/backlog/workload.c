@@ -347,6 +347,7 @@ static void find_by_key(struct workload *work)
     struct rk_request request = request_on(op, any_topic(work, 0));
     request.unique_key = any_key(work);
     RK_SET(&request, BY_KEY);
+    if (chance(work->twins, 50)) request.tenant = any_tenant(work);
     twins_call(work->twins, &request);
 }
 

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 import rukun
 import rukun.worker
 from tenant_commands import Fields as Fields
-from tenant_commands import TenantCommands
+from tenant_commands import TenantCommands, tenant_of
 from tenant_commands import done as done
 from tenant_commands import options as options
 

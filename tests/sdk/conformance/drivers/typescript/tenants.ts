@@ -8,7 +8,8 @@ export function tenantOf(name: string | undefined): TenantName | undefined {
 }
 
 function keys(c: Command, client: Client): TenantKeys {
-  const [queue, tenant] = [client.queue(c.topic), tenantOf(c.tenant)];
+  const queue = client.queue(c.topic);
+  const tenant = tenantOf(c.tenant);
   return tenant === undefined ? queue : queue.tenant(tenant);
 }
 
