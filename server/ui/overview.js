@@ -13,7 +13,8 @@ function lastBackup(health) {
 
 const CHECK_PAGES = { quotas: "limits", jobsets: "jobsets", abandoned_jobsets: "jobsets",
   dead_letters: "topics?sort=dead", outboxes: "subscriptions", backlogs: "topics",
-  workers: "topics", schedules: "schedules", locks: "locks", caches: "caches" };
+  workers: "topics", tenant_limits: "topics", schedules: "schedules", locks: "locks",
+  caches: "caches" };
 
 function findingLink({ check, topic, cache, lock, schedule, token }) {
   if (token) return null;

@@ -36,6 +36,7 @@ NEEDS_NO_PERSON = {
     ("redis_growth", "warning"): "It is advice on sizing, for a worst case.",
     ("exposure", "warning"): "The operator has chosen public metrics.",
     ("certificate", "warning"): "It becomes an error in the last fifth of the lifetime.",
+    ("tenant_limits", "warning"): "The operator has chosen the limit.",
     ("quotas", "warning"): "Writes still succeed.",
     ("outboxes", "warning"): "It becomes an error after a minute.",
     ("jobsets", "warning"): "It explains a full quota or memory, which has its own alert.",

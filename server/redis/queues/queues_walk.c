@@ -58,9 +58,13 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
         walk->is_there[part->part] = true;
         walk->listed[part->part].message_count =
             stats->ready + stats->delayed + stats->in_flight;
-        walk->lines[part->part] = reply->topics[0];
-        walk->lines[part->part].stats.dead_topic = RK_SLICE_EMPTY; /* lent, and not shown */
-        walk->lines[part->part].name = walk->listed[part->part].name;
+        struct rk_topic_line *line = &walk->lines[part->part];
+        *line = reply->topics[0];
+        line->stats.dead_topic = RK_SLICE_EMPTY; /* lent, and not shown */
+        line->name = walk->listed[part->part].name;
+        /* Without memory, the diagnosis only lacks these names. */
+        line->limited_tenant = rk_arena_copy(&whole->arena, line->limited_tenant);
+        line->limit = rk_arena_copy(&whole->arena, line->limit);
     } else if (reply->status != RK_ENOENT) {
         rk_ask_part_failed(whole, &walk->failure, reply);
     }

@@ -29,3 +29,17 @@ def test_they_are_busy_or_hung(fresh, flags, tmp_path):  # noqa: F811
     assert text.startswith("the workers of topic hung are busy or hung: they hold 2 jobs")
     assert texts(diagnose(node), "backlogs") == []
     doctor(node.rpc, 0, "topic hung are busy or hung", RUKUN_TOKEN=ADMIN)
+
+
+def test_a_tenant_at_its_rate_needs_no_more_workers(fresh, flags, tmp_path):  # noqa: F811
+    node = fresh(size=1, flags=flags).wait_ready()["n1"]
+    ok(node, "queue.plan", topic="t", tenant="acme", rate_max=1, rate_period_ms=3_600_000)
+    ok(node, "queue.publish", topic="t", messages=[{"data": 1, "tenant": "acme"}] * 3)
+    ok(node, "queue.ack", id=ok(node, "queue.consume", topic="t")["id"])
+    node.stop()
+    Clock(tmp_path, 120).attach(node)
+    node.start()
+    wait_until(node.is_ready)
+    (text,) = wait_until(lambda: texts(diagnose(node), "tenant_limits"), 90, pause=1)
+    assert "the jobs of tenant acme wait for the limit rate_max" in text
+    assert texts(diagnose(node), "backlogs") == []

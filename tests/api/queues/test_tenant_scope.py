@@ -2,6 +2,7 @@
 
 import pytest
 
+from api.queues.test_consumers import flags, ok  # noqa: F401
 from api.queues.topics import LONG_MS, Topic
 from harness.rukun_cluster import RpcError, wait_until
 
@@ -88,3 +89,14 @@ def test_a_search_for_dead_letters_names_the_dead_topic(topic, verb, fields):
     problem = problem_of(topic.call, verb, **fields)
     assert problem["code"] == "invalid" and failed.name in problem["detail"]
     assert topic.call("redrive", ids=[job])["count"] == 0
+
+
+def test_an_audit_entry_names_its_tenant_or_group(fresh, flags):  # noqa: F811
+    node = fresh(size=1, flags=flags).wait_ready()["n1"]
+    ok(node, "queue.pause", topic="t", tenant="acme")
+    ok(node, "queue.pause", topic="t", group="g")
+
+    def selectors():
+        notes = ok(node, "audit.list", prefix="queue.pause")["notes"]
+        return {(note.get("tenant"), note.get("group")) for note in notes}
+    wait_until(lambda: selectors() == {("acme", None), (None, "g")})

@@ -553,4 +553,3 @@ class Commands(TenantCommands):
     async def cache_add(self, command: Fields) -> Fields:
         return {"value": encode(await done(
             self.cache(command).add(command["key"], decode(command["delta"]))))}
-, tenant_of
