@@ -155,6 +155,8 @@ int cli_queue_redrive_matches(struct cli *cli);
 int cli_queue_purge_matches(struct cli *cli);
 /* Warns if the dead letters of the topic in the first argument go to another topic. */
 void cli_tell_dead_topic(const struct cli *cli);
+/* Whether a request failed only because the topic's dead letters are in its dead_topic. */
+bool cli_has_no_own_letters(const struct cli *cli, const rukun_error *err);
 /* Prints {"ok":true,"count":count} in the operation's view. */
 void cli_print_count(const struct cli *cli, const char *operation, long long count);
 

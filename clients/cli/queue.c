@@ -421,7 +421,7 @@ static int queue_redrive(struct cli *cli)
         progress_at((uint64_t)done, (uint64_t)(dead > done ? dead : done), "messages");
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
-    if (moved < 0) return cli_fail(&err);
+    if (moved < 0 && !cli_has_no_own_letters(cli, &err)) return cli_fail(&err);
     if (done == 0) cli_tell_dead_topic(cli);
     cli_print_count(cli, "queue.redrive", done);
     return EXIT_DONE;

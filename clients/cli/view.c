@@ -235,7 +235,7 @@ static const struct view views[] = {
     {"role.delete", .sentence = "Deleted role $."},
     {"audit.list",
      .tables = {{"notes", NULL, "No audit entries.",
-                 FIELDS(AS("at", "TIME", TIME), AS("token", "TOKEN", TEXT),
+                 FIELDS(AS("at", "TIME", NEAR), AS("token", "TOKEN", TEXT),
                         AS("operation", "OPERATION", TEXT), AS("name", "TARGET", TEXT),
                         AS("tenant", "TENANT", TEXT), AS("group", "GROUP", TEXT),
                         AS("from", "CLIENT", TEXT))}}},

@@ -30,18 +30,37 @@ static void set_number(json_t *object, const char *key, json_int_t number)
     (void)json_object_set_new(object, key, json_integer(number));
 }
 
-void cli_tell_dead_topic(const struct cli *cli)
+/* The topic's dead_topic as a JSON string for json_decref, or NULL. */
+static json_t *ask_dead_topic(const struct cli *cli)
 {
     rukun_error err;
     rukun_error_init(&err);
     json_t *info = cli_ask_topic(cli, "queue.info", cli->arguments[0], &err);
-    const char *name = json_string_value(json_object_get(info, "dead_topic"));
+    json_t *dead_topic = json_incref(json_object_get(info, "dead_topic"));
+    json_decref(info);
+    return dead_topic;
+}
+
+bool cli_has_no_own_letters(const struct cli *cli, const rukun_error *err)
+{
+    if (err->code != RUKUN_EINVAL || (strcmp(err->field, "dead") != 0 && strcmp(err->field, "topic") != 0))
+        return false;
+    json_t *dead_topic = ask_dead_topic(cli);
+    bool has_one = dead_topic != NULL;
+    json_decref(dead_topic);
+    return has_one;
+}
+
+void cli_tell_dead_topic(const struct cli *cli)
+{
+    json_t *dead_topic = ask_dead_topic(cli);
+    const char *name = json_string_value(dead_topic);
     if (name != NULL)
         fprintf(rk_stderr(),
                 "rukun: warning: the dead letters of topic \"%s\" go to topic \"%s\", "
                 "which this command does not search\n",
                 cli->arguments[0], name);
-    json_decref(info);
+    json_decref(dead_topic);
 }
 
 struct found {

@@ -99,7 +99,7 @@ static rukun_status walk_queue(struct walk *walk, rukun_peek_opts opts, bool nee
         if (rukun_list_after(page) == NULL) break;
     }
     rukun_list_free(previous);
-    return status;
+    return status != RUKUN_OK && cli_has_no_own_letters(walk->cli, err) ? RUKUN_OK : status;
 }
 
 static rukun_status walk_scope(struct walk *walk, enum matches_scope scope,
@@ -113,9 +113,6 @@ static rukun_status walk_scope(struct walk *walk, enum matches_scope scope,
     const char *suffix = strrchr(cli->arguments[0], '/');
     opts.dead = true;
     rukun_status status = walk_queue(walk, opts, false, err);
-    /* It has no letters of its own, because of its dead_topic. */
-    if (status == RUKUN_EINVAL && strcmp(err->field, "dead") == 0 && !cli->is_dead)
-        status = RUKUN_OK;
     if (status != RUKUN_OK || cli->is_dead ||
         (suffix != NULL && strcmp(suffix, "/dead") == 0))
         return status;

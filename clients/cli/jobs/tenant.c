@@ -246,6 +246,7 @@ int cli_queue_remove(struct cli *cli)
     rukun_status status =
         rukun_selection_remove(cli->client, &selection, &opts, &count, &err);
     progress_end();
+    if (status != RUKUN_OK && cli_has_no_own_letters(cli, &err)) status = RUKUN_OK;
     if (status == RUKUN_OK && cli->is_dead) cli_tell_dead_topic(cli);
     if (status == RUKUN_OK && count == 0 && is_missing(cli, selection.topic, &err))
         warn_of_missing(selection.topic);
@@ -265,6 +266,7 @@ int cli_queue_redrive_selection(struct cli *cli)
     rukun_status status =
         rukun_selection_redrive(cli->client, &selection, cli->to, &count, &err);
     progress_end();
+    if (status != RUKUN_OK && cli_has_no_own_letters(cli, &err)) status = RUKUN_OK;
     if (status == RUKUN_OK && count == 0) cli_tell_dead_topic(cli);
     return report_count(cli, "queue.redrive", count, status, &err);
 }

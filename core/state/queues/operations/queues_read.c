@@ -241,8 +241,8 @@ enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request
     const struct rk_topic *topic = rk_topic_find(machine, request->topic);
     if (topic == NULL) return rk_topic_refuse_unknown(reply);
     if (request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
-    if (topic == NULL) return RK_OK;
     if (request->id.size != 0) return peek_one(machine, topic, request, arena, reply);
+    if (topic == NULL) return RK_OK;
     if (rk_request_has_selector(request))
         return peek_selected(machine, topic, request, arena, reply);
     return peek_page(machine, topic, request, arena, reply);

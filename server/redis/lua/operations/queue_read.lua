@@ -190,7 +190,7 @@ end
 -- The answer goes on with the id after which the next page begins or '', and the messages.
 local function peek(topic)
     if ARGV[RK_PEEK_ID] ~= '' then
-        local m = message_load(topic, ARGV[RK_PEEK_ID])
+        local m = not topic.is_absent and message_load(topic, ARGV[RK_PEEK_ID])
         if not m then
             return refuse(RK_ENOENT, 'id', 'there is no such message in the topic')
         end
@@ -412,7 +412,7 @@ local function main()
     if operation == 'groups' then return groups_show(topic) end
     if operation ~= 'peek' then return info(topic) end
     if ARGV[RK_PEEK_DEAD] == '1' and not topic.is_dead then topic = topic_dead(topic) end
-    if topic.is_absent then return answer_of('') end
+    if topic.is_absent and ARGV[RK_PEEK_ID] == '' then return answer_of('') end
     return peek(topic)
 end
 
