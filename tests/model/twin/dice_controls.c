@@ -65,10 +65,7 @@ static void do_selection(struct dice *dice)
     select_any(dice, &request);
     request.limit = once_in(dice, 2) ? RK_BATCH_MAX : 1 + pick(dice, 3);
     RK_SET(&request, LIMIT);
-    if (request.op == RK_OP_QUEUE_REMOVE && request.tenant.size != 0 && once_in(dice, 3)) {
-        request.finished = true;
-        request.limit = RK_BATCH_MAX; /* the engines visit the records in different orders */
-    } else if (request.op != RK_OP_QUEUE_REDRIVE) {
+    if (request.op != RK_OP_QUEUE_REDRIVE) {
         MAYBE(dead, DEAD, true);
         MAYBE(state, STATE, (uint8_t)(1 + pick(dice, 3)));
     }
