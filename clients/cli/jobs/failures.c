@@ -43,7 +43,8 @@ static json_t *ask_dead_topic(const struct cli *cli)
 
 bool cli_has_no_own_letters(const struct cli *cli, const rukun_error *err)
 {
-    if (err->code != RUKUN_EINVAL || (strcmp(err->field, "dead") != 0 && strcmp(err->field, "topic") != 0))
+    if (err->code != RUKUN_EINVAL ||
+        (strcmp(err->field, "dead") != 0 && strcmp(err->field, "topic") != 0))
         return false;
     json_t *dead_topic = ask_dead_topic(cli);
     bool has_one = dead_topic != NULL;

@@ -158,7 +158,8 @@ static int peek_selection(struct cli *cli)
         rukun_list *previous = list;
         uint64_t left = page.limit - page.count;
         opts.limit = left < UINT32_MAX ? (uint32_t)left : UINT32_MAX;
-        if (rukun_selection_peek(&list, cli->client, &selection, &opts, &err) != RUKUN_OK && !cli_has_no_own_letters(cli, &err))
+        if (rukun_selection_peek(&list, cli->client, &selection, &opts, &err) != RUKUN_OK &&
+            !cli_has_no_own_letters(cli, &err))
             code = cli_fail(&err);
         rukun_list_free(previous);
         for (size_t i = 0; i < rukun_list_count(list); i++) {

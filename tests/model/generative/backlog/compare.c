@@ -75,8 +75,8 @@ static void query(struct twins *twins, struct rk_machine *machine,
 
 /* The search of the runs has other candidates than the indexes in memory, so its pages end
  * elsewhere. Together, they have the same lines. */
-static void describe_groups(struct rk_buf *out, struct twins *twins, struct rk_machine *machine,
-                            struct rk_request request)
+static void describe_groups(struct rk_buf *out, struct twins *twins,
+                            struct rk_machine *machine, struct rk_request request)
 {
     struct rk_arena arena;
     rk_arena_init(&arena);
@@ -86,8 +86,10 @@ static void describe_groups(struct rk_buf *out, struct twins *twins, struct rk_m
         query(twins, machine, &request, &arena, &page);
         if (page.status != RK_OK) describe_reply(out, &page);
         for (uint32_t i = 0; i < page.group_count; i++)
-            describe_reply(out, &(struct rk_reply){.op = page.op, .is_bulk = true,
-                                                   .groups = &page.groups[i], .group_count = 1});
+            describe_reply(out, &(struct rk_reply){.op = page.op,
+                                                   .is_bulk = true,
+                                                   .groups = &page.groups[i],
+                                                   .group_count = 1});
         if (page.after.size != 0) memcpy(cursor, page.after.data, page.after.size);
         request.after = rk_slice_of(cursor, page.after.size);
     } while (request.after.size != 0);

@@ -165,7 +165,11 @@ static rukun_status queue_status_by_key(struct command *command)
     rukun_list *list = NULL;
     const char *topic = text_of(command, "topic"), *key = text_of(command, "unique");
     const char *tenant = tenant_of(command);
-    rukun_status status = tenant != NULL ? rukun_tenant_status_by_key(&list, command->client, topic, tenant, key, &command->err) : rukun_queue_status_by_key(&list, command->client, topic, key, &command->err);
+    rukun_status status =
+        tenant != NULL
+            ? rukun_tenant_status_by_key(&list, command->client, topic, tenant, key,
+                                         &command->err)
+            : rukun_queue_status_by_key(&list, command->client, topic, key, &command->err);
     if (status != RUKUN_OK) return status;
     result_set(command, "message_id", json_string(rukun_list_job(list)->message_id));
     result_set(command, "state", json_string(rukun_list_job(list)->state));
@@ -178,7 +182,11 @@ static rukun_status queue_cancel_by_key(struct command *command)
     int deleted = 0;
     const char *topic = text_of(command, "topic"), *key = text_of(command, "unique");
     const char *tenant = tenant_of(command);
-    rukun_status status = tenant != NULL ? rukun_tenant_cancel_by_key(command->client, topic, tenant, key, &deleted, &command->err) : rukun_queue_cancel_by_key(command->client, topic, key, &deleted, &command->err);
+    rukun_status status = tenant != NULL
+                              ? rukun_tenant_cancel_by_key(command->client, topic, tenant,
+                                                           key, &deleted, &command->err)
+                              : rukun_queue_cancel_by_key(command->client, topic, key,
+                                                          &deleted, &command->err);
     result_set(command, "existed", json_boolean(deleted));
     return status;
 }

@@ -59,13 +59,13 @@ type command struct {
 	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {
 		Topic, Jobset, Unique, Tenant string
-		Replace bool
-		Data value
+		Replace                       bool
+		Data                          value
 	}
 
 	By            string
 	Dead, Replace bool
-	Finished bool
+	Finished      bool
 	DelayMaxMs    millis  `json:"delay_max_ms"`
 	ForMs         *millis `json:"for_ms"`
 	InFlightMax   int64   `json:"in_flight_max"`
