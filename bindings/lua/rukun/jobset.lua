@@ -54,8 +54,8 @@ local submit_known = values.set("on_complete", "on_success", "on_abort", "ttl", 
 --- for a sealed set whose name contains its job's message_id fails only if the list has a new item.
 --- options: those of open; key (a function that returns an item's string or integer key) or
 --- key_by_data; verify (false: a repeat compares neither the jobs nor the next steps); raw (true,
---- or a function of an item); and for each job group, delay, priority and headers. Each job also gets
---- the set's tenant. If the name contains the calling job's message_id, its default is that job's.
+--- or a function of an item); and for each job group, delay, priority and headers. Each job gets the
+--- set's tenant. If the name contains the calling job's message_id, its default is that job's.
 function JobSet:submit(list, options)
     options = values.check(options, submit_known)
     values.length(list, "jobs")
@@ -72,8 +72,8 @@ end
 
 --- Creates the set, or returns the existing one. Add jobs with the publish option `jobset`.
 --- options: the next steps on_complete, on_success and on_abort, each with topic, data and the
---- options of publish; ttl (of an unsealed set) and keep (after its end), in seconds; tenant (of the
---- set, and the default of its steps).
+--- options of publish; ttl (of an unsealed set) and keep (after its end), in seconds; tenant (of
+--- the set, and the default of its steps).
 function JobSet:open(options)
     options = values.check(options, open_known)
     return self:call("open", opening(options, selection.tenant_of(options.tenant)))

@@ -18,12 +18,12 @@ LEFT_OUT = {
     "fence", "fence_name", "to",  # concern whole topics
     "client", "seq", "first_unanswered", "deadline_ms", "position", "forward",  # belong to any call
     "messages", "results", "json_values", "v",  # are other forms of a field
-    "added", "digest", "incarnation", "origin", "jobset_offset", "jobset_checksum",  # resume a submit
-    "jobset_incarnation", "jobset_keys", "jobset_hashes", "use_reserve",
+    "added", "digest", "incarnation", "origin", "jobset_offset",  # resume a submit
+    "jobset_checksum", "jobset_incarnation", "jobset_keys", "jobset_hashes", "use_reserve",
 }
 #: Members of a response that depend on time, or on the whole topic.
-UNSTABLE = {"after", "examined", "revision", "incarnation", "origin", "idle_ms", "bytes", "consumer",
-            "position"}
+UNSTABLE = {"after", "examined", "revision", "incarnation", "origin", "idle_ms", "bytes",
+            "consumer", "position"}
 WEIGHTS = {"queue.publish": 12, "take": 5, "queue.ack": 5, "queue.nack": 3, "queue.job": 3,
            "queue.resume": 3, "queue.peek": 2, "jobset.open": 2, "schedule.set": 2}
 

@@ -31,7 +31,8 @@ function operations.open(topic, jobset)
         (not sets.outlasts_keep(jobset, now) or owners_of(jobset) == '') then
         replaced, jobset = jobset, nil
     end
-    local tenant = jobset and ARGV[RK_OPEN_TENANT] ~= '' and sets.tenant_of(topic, jobset.name) or ''
+    local tenant = jobset and ARGV[RK_OPEN_TENANT] ~= '' and
+        sets.tenant_of(topic, jobset.name) or ''
     if tenant ~= '' and tenant ~= ARGV[RK_OPEN_TENANT] then
         return refuse(RK_EEXIST, 'name', 'the job set belongs to another tenant')
     elseif jobset and fingerprint ~= 0 and

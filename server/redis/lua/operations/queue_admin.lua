@@ -111,7 +111,9 @@ end
 function admin.delete(topic)
     local id, rejection = requested_find(topic, ARGV[RK_ADMIN_KEY])
     local m = id and message_load(topic, id)
-    if not m then return rejection or refuse(RK_EGONE, 'unique_key', 'no message holds that key') end
+    if not m then
+        return rejection or refuse(RK_EGONE, 'unique_key', 'no message holds that key')
+    end
     local first = is_debounced(m) and message_load(topic, group_head(topic, m))
     if first and first.id ~= id and is_debounced(first) and (first.tenant or '') == (m.tenant or '')
     then

@@ -12,7 +12,8 @@
 -- longest wait for a tenant's own limit: {tenant, limit, since}.
 local function waits_since(topic)
     local LOOKS = 16 -- for the oldest, in each place
-    local since, least, limited = topic.base .. ':since', now, {tenant = '', limit = '', since = now}
+    local since, least = topic.base .. ':since', now
+    local limited = {tenant = '', limit = '', since = now}
     if topic.poppable == 0 then return 0, limited end
     -- Returns whether the message waits only for a consumer.
     local function note(m, at)

@@ -212,8 +212,8 @@ local function job_close(home, id, job, how, at, least_ms)
     jobs_expire(home, 64)
     add(home, 'jobs', 1)
     if not job.pinned then add(home, 'jobs_bytes', bytes) end
-    local own_line = format('%015.0f%s %s %.0f', home.jobs, job.tenant and tenant_tag(job.tenant) or '',
-        id, bytes)
+    local own_line = format('%015.0f%s %s %.0f', home.jobs,
+        job.tenant and tenant_tag(job.tenant) or '', id, bytes)
     job.state, job.ended, job.line = how, text(at), least_ms and own_line
     if not job.has_key then
         call('HDEL', home.base .. ':running', id)

@@ -109,7 +109,9 @@ function letters()
     end
 
     local function key_to_keep(m, body, moves_on)
-        if (m.source or '') == '' then return not has_key_at_home(m) and key_name(m.unique) or '' end
+        if (m.source or '') == '' then
+            return not has_key_at_home(m) and key_name(m.unique) or ''
+        end
         return moves_on and '' or kept_key(values_of(body))
     end
 

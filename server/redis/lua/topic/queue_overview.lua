@@ -68,7 +68,7 @@ local function pauses_of(topic)
     return names
 end
 
--- The next IDs and orders of the messages that are delayed, in flight or paused, and of some others.
+-- The next IDs and orders of delayed, in-flight or paused messages, and of some others.
 local function blocking_after(topic, pauses, after)
     if not pauses or after < (topic.unindexed or math.huge) then
         return scored_after(topic.base .. ':order', after)

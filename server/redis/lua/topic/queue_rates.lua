@@ -92,8 +92,8 @@ local function tenant_bucket(topic, name)
     local value = tables().get(topic.base, 'rate', name) or '0 0 0'
     local used, at, period, fill, count, age =
         value:match('^(%d+) (%d+) %d+ ?(%d*) ?(%d*) ?(%d*) ?(%d*)$')
-    return {used = used + 0, at = at + 0, period = tonumber(period) or 0, fill = tonumber(fill) or 0,
-        count = tonumber(count) or 0, age = tonumber(age) or 0}
+    return {used = used + 0, at = at + 0, period = tonumber(period) or 0,
+        fill = tonumber(fill) or 0, count = tonumber(count) or 0, age = tonumber(age) or 0}
 end
 
 -- wake_at is for the scripts of earlier formats.
