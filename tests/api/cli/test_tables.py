@@ -58,7 +58,7 @@ STEPS = [
     ("token rotate billing-service", ""), ("token list", "EXPIRES.*connections=20"),
     ("token aws-credentials billing-service", "^export AWS_ACCESS_KEY_ID=.*AWS_SECRET_ACCESS_KEY="),
     ("token revoke billing-service", "^Revoked"), ("role delete billing-team", "^Deleted role"),
-    ("audit --prefix queue.", f"^TIME +TOKEN +OPERATION +TARGET +CLIENT\n.*{TOPIC}"),
+    ("audit --prefix queue.", f"^TIME +TOKEN +OPERATION +TARGET +TENANT +GROUP +CLIENT\n.*{TOPIC}"),
     ("queue subscriptions", "^No subscriptions"),
     (f"queue subscribe orders {TOPIC} --header region=eu", "^Subscribed"),
     ("queue subscriptions", rf'^TOPIC +TO +CREATED +FILTER\norders +{TOPIC} .*"region":"eu"'),
