@@ -84,7 +84,7 @@ def python_facts(context: Context) -> Iterator[str]:
             member = getattr(module, name, None)
             if inspect.isclass(member):
                 yield from class_facts(f"{title}.{name}", member)
-            elif member is not None and title == "rukun.testing":
+            elif member is not None and (title == "rukun.testing" or not callable(member)):
                 yield f"has {title}.{name}"
             elif member is not None:
                 yield function_fact(f"{title}.{name}", member)
