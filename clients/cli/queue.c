@@ -421,7 +421,7 @@ static int queue_redrive(struct cli *cli)
         progress_at((uint64_t)done, (uint64_t)(dead > done ? dead : done), "messages");
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
-    if (moved < 0) return cli_fail(&err);
+    if (moved < 0 && !cli_has_no_own_letters(cli, &err)) return cli_fail(&err);
     if (done == 0) cli_tell_dead_topic(cli);
     cli_print_count(cli, "queue.redrive", done);
     return EXIT_DONE;
@@ -466,10 +466,11 @@ const struct cli_command cli_queue_commands[] = {
      1000, false, queue_nack},
     {"queue", "snooze", "ID ...", "postpone deliveries without using an attempt",
      CLI_BIT(DELAY), 1, 1000, false, cli_queue_snooze},
-    {"queue", "cancel", "ID ...", "cancel jobs, even running ones", CLI_BIT(UNIQUE), 1,
-     1000, false, cli_queue_cancel},
+    {"queue", "cancel", "ID ...", "cancel jobs, even running ones",
+     CLI_BIT(UNIQUE) | CLI_BIT(TENANT), 1, 1000, false, cli_queue_cancel},
     {"queue", "job", "ID", "show the state and history of a message",
-     CLI_BIT(WAIT) | CLI_BIT(FOLLOW) | CLI_BIT(UNIQUE), 1, 1, false, cli_queue_job},
+     CLI_BIT(WAIT) | CLI_BIT(FOLLOW) | CLI_BIT(UNIQUE) | CLI_BIT(TENANT), 1, 1, false,
+     cli_queue_job},
     {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER) | CLI_BIT(TIMEOUT) |
@@ -512,8 +513,8 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "resume", "TOPIC", "resume the delivery of messages", CLI_SELECTORS, 1, 1,
      false, cli_queue_resume},
     {"queue", "remove", "TOPIC", "delete the messages of one tenant or group",
-     CLI_SELECTORS | CLI_BIT(STATE) | CLI_BIT(DEAD) | CLI_BIT(YES), 1, 1, false,
-     cli_queue_remove},
+     CLI_SELECTORS | CLI_BIT(STATE) | CLI_BIT(DEAD) | CLI_BIT(FINISHED) | CLI_BIT(YES), 1,
+     1, false, cli_queue_remove},
     {"queue", "purge", "TOPIC", "delete all or the matching messages of a topic",
      CLI_MATCHES | CLI_BIT(YES), 1, 1, false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,

@@ -99,7 +99,7 @@ static rukun_status walk_queue(struct walk *walk, rukun_peek_opts opts, bool nee
         if (rukun_list_after(page) == NULL) break;
     }
     rukun_list_free(previous);
-    return status;
+    return status != RUKUN_OK && cli_has_no_own_letters(walk->cli, err) ? RUKUN_OK : status;
 }
 
 static rukun_status walk_scope(struct walk *walk, enum matches_scope scope,

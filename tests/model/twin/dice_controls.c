@@ -89,6 +89,7 @@ static void do_by_key(struct dice *dice)
         request_of(dice, once_in(dice, 3) ? RK_OP_QUEUE_DELETE : RK_OP_QUEUE_JOB);
     request.unique_key = any_name(dice);
     RK_SET(&request, BY_KEY);
+    MAYBE(tenant, BY_TENANT, once_in(dice, 4) ? RK_SLICE_LITERAL("") : any_name(dice));
     send_pages(dice, &request);
 }
 

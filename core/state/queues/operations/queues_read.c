@@ -108,6 +108,10 @@ static enum rk_status peek_line(const struct rk_machine *machine,
         line->failures = message->failures;
         line->alone = is_suspect(message);
     }
+    if (machine->version < RK_COMPOSITION_VERSION)
+        line->unique_key = RK_SLICE_EMPTY; /* an older node could not decode the line */
+    else if (message->unique != NULL && !rk_key_is_hidden(rk_dedup_key(message->unique)))
+        line->unique_key = rk_dedup_key(message->unique);
     line->published_at = rk_calendar_timestamp(machine, message->published_ms);
     const struct rk_timer *timer = &message->object.timer;
     if (message->state == RK_MESSAGE_READY) return status;
@@ -237,8 +241,8 @@ enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request
     const struct rk_topic *topic = rk_topic_find(machine, request->topic);
     if (topic == NULL) return rk_topic_refuse_unknown(reply);
     if (request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
-    if (topic == NULL) return RK_OK;
     if (request->id.size != 0) return peek_one(machine, topic, request, arena, reply);
+    if (topic == NULL) return RK_OK;
     if (rk_request_has_selector(request))
         return peek_selected(machine, topic, request, arena, reply);
     return peek_page(machine, topic, request, arena, reply);

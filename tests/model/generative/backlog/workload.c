@@ -336,9 +336,7 @@ static void control(struct workload *work)
     } else if (op == RK_OP_QUEUE_PAUSE) {
         request.for_ms = chance(twins, 30) ? 0 : any_duration(work);
     } else if (op != RK_OP_QUEUE_RESUME) {
-        /* A full page of groups cannot tell whether a further group on disk is hidden. */
-        request.limit =
-            op == RK_OP_QUEUE_GROUPS ? RK_BATCH_MAX : ONE_OF(twins, 1, 7, RK_BATCH_MAX);
+        request.limit = ONE_OF(twins, 1, 7, RK_BATCH_MAX);
     }
     twins_call(twins, &request);
 }
@@ -349,6 +347,7 @@ static void find_by_key(struct workload *work)
     struct rk_request request = request_on(op, any_topic(work, 0));
     request.unique_key = any_key(work);
     RK_SET(&request, BY_KEY);
+    if (chance(work->twins, 50)) request.tenant = any_tenant(work);
     twins_call(work->twins, &request);
 }
 
