@@ -54,7 +54,8 @@ def test_writes_wait_for_the_former_master_if_it_is_the_only_replica():
         group.data[2].kill()
         await_count(node, 1)
         group.order_failover(is_careful=False)
-        await_reason(node, "writes pause")
+        wait_until(lambda: f"connected to the master {group.data[1].address}" in node.log_text())
+        await_count(node, 1)
         wait_until(lambda: publish(node, 1).status == 200, 60)
         assert old.info("role") == "slave"
 
