@@ -47,6 +47,7 @@ struct rk_growth {
     uint64_t response_bytes;
     bool needs_owner;  /* the command should name one */
     bool is_evictable; /* it adds an entry to a cache that evicts */
+    bool is_allotted;  /* or to one that never does, and whose size was chosen */
     bool ends_jobs;    /* so their results can be evicted */
     bool changes_routes;
 

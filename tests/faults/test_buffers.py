@@ -84,7 +84,7 @@ def node(fresh):
 def others_are_served(node, door):
     """With large calls, too; and then all is given back."""
     # The buffers keep memory use at the level where a cache starts to evict.
-    call(node, door, "cache.configure", cache="kept", policy="none")
+    call(node, door, "cache.configure", cache="kept", policy="none", bytes_max=1 << 30)
     call(node, door, "cache.put", cache="kept", key="other", value=LARGE)
     assert call(node, door, "cache.get", cache="kept", key="other")["value"] == LARGE
     assert resident(node) < BOUND

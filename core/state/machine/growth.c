@@ -452,6 +452,8 @@ static void grow_by_cache_write(struct rk_growth *growth, const struct rk_machin
     bool is_counter =
         request->op == RK_OP_CACHE_ADD && rk_cache_keeps_counters(machine, cache);
     growth->is_evictable = !is_counter && (cache == NULL || rk_cache_evicts(cache));
+    growth->is_allotted =
+        cache != NULL && !rk_cache_evicts(cache) && cache->bytes_max != RK_CACHE_BYTES_MAX;
     add_fence(growth, request);
 }
 
