@@ -49,7 +49,7 @@ func TestPublishOptionsReachTheNodeOnEveryPath(t *testing.T) {
 		m := ok(queue.Peek(ctx, rukun.PeekOptions{State: "delayed"}))[0]
 		equal(t, []any{m.Message.String(), m.Group, m.Priority, m.Tenant, m.DueAt, m.Headers},
 			[]any{"null", "g", int64(7), "acme", due.UnixMilli(), map[string]string{"trace": "t1", "kind": "mail"}})
-		equal(t, ok(queue.Publish(ctx, 2, rukun.PublishOptions{Unique: "u"})), m.MessageID)
+		equal(t, ok(queue.Publish(ctx, 2, rukun.PublishOptions{Unique: "u", Tenant: "acme"})), m.MessageID)
 		equal(t, ok(queue.Tenants(ctx, 0))[0].Tenant, "acme")
 	}
 	equal(t, len(options.Headers), 1)

@@ -11,7 +11,7 @@ describe("queues, schedules, limiters and quotas", () => {
     const queue = fixture.queue();
     const options = { priority: 3, group: "g", tenant: "t", headers: { a: "b" } };
     const messageId = await queue.publish(null, { ...options, id: "once", fence: 5, fenceName: "f" });
-    assert.equal(await queue.publish(1, { id: "once" }), messageId);
+    assert.equal(await queue.publish(1, { id: "once", tenant: "t" }), messageId);
     await assert.rejects(queue.publish(1, { fence: 4, fenceName: "f" }), { code: "stale_fence" });
     const [job] = await queue.take();
     for (const [name, value] of Object.entries({ ...options, messageId, data: null, attempt: 1 })) {
