@@ -108,7 +108,7 @@ class Topics:
     grace = ("", "", "")  # RK_ARG_VALID_UNTIL, RK_ARG_GRACE_MS and RK_ARG_GRACE_ID
     fingerprint = ("",)  # RK_ARG_FINGERPRINT, which the scripts of 0.7.0 do not have
     jobset_hashes = ("",)  # RK_ENTER_JOBSET_HASHES, likewise
-    selection = ("",) * 6  # from RK_ADMIN_SELECTOR on, likewise
+    selection = ("",) * 7  # from RK_ADMIN_SELECTOR on, likewise
 
     def __init__(self, connection, has_clock=True, lua=LUA):
         self.redis = connection

@@ -261,7 +261,7 @@ def test_the_fast_path_of_deliver_stores_what_the_general_path_does(topics, sett
         return steps
 
     with_fast_path = deliver_all()
-    head, tail = topics.texts["queue_deliver.lua"].split("\ndo\n")
+    head, tail = topics.texts["queue_deliver.lua"].rsplit("\ndo\n", 1)
     topics.texts["queue_deliver.lua"] = head + "\nif false then\n" + tail
     assert with_fast_path == deliver_all()
 

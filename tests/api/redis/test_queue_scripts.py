@@ -203,9 +203,9 @@ def test_group_and_window_keys(topics):
     [bucket] = topics.redis("KEYS", "q:{t}:table:id:*")
     assert 0 < topics.redis("PTTL", bucket) <= 300000
     topics.publish("t", "d", scope=2, unique="u")
-    assert topics.redis("HEXISTS", "q:{t}:unique", "u") == 1
+    assert topics.redis("HEXISTS", "q:{t}:unique", "u\0") == 1
     assert topics.admin("purge", "t") == 3
-    assert topics.redis("HEXISTS", "q:{t}:unique", "u") == 0
+    assert topics.redis("HEXISTS", "q:{t}:unique", "u\0") == 0
 
 
 def test_full_redis_takes_nothing_and_gives_on(topics):
