@@ -301,7 +301,7 @@ def test_the_items_of_tables_go_to_a_backup(redis, tmp_path):
     rukun("migrate", url_of(redis), "--drop-definitions", "--to", tmp_path / "backup")
     redis("FLUSHALL")
     rukun("migrate", tmp_path / "backup", "--to", url_of(redis))
-    assert sorted(redis("KEYS", "m:q:{t}:id:*")) == sorted(f"m:q:{{t}}:id:{name}" for name in names)
+    assert set(redis("KEYS", "m:q:{t}:id:*")) == {f"m:q:{{t}}:id:{name}\0" for name in names}
     assert redis("GET", "m:q:{t}:fence:f").startswith("5 ") and redis("KEYS", "*:mark:*:source")
 
 

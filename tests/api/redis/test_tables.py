@@ -47,6 +47,7 @@ def test_a_drained_topic_has_few_keys_and_all_of_them_expire(topics: Topics) -> 
 
 def test_nodes_of_both_formats_find_and_update_each_other_s_items(topics: Topics) -> None:
     old = earlier_formats.writer(topics.redis, 2)
+    topics.features += "p"  # RK_FEATURE_OLD_NODES
     topics.configure("t", keep_ms=60000)
     for name, writer, reader in ("a", old, topics), ("b", topics, old):
         id = leave_items(writer, name)
