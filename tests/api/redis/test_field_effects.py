@@ -109,7 +109,6 @@ EXCUSES = [
     ("queue.remove", "limit state dead", "state dead", "the selection is empty"),
     ("queue.redrive", "limit", "ids", "the IDs are the limit"),
     ("queue.redrive", "data", "to", "`to` skips a delayed job, as `count` shows"),
-    ("schedule.set", "timezone", "every_ms", "an interval is the same in every zone"),
     ("cache.get", "takeover_ms", "fill_token", "librukun repeats it when it releases a token"),
     ("cache.find", "limit", "", "Redis returns a whole SCAN page"),
     ("cache.configure", "policy", "", "`none` is the only policy of the Redis engine"),
