@@ -104,6 +104,10 @@ static json_t *body_with(const struct spot *spot, json_t *value)
     }
     if (spot->rule->needs[0] != 0) {
         const struct rk_field_info *needed = &rk_field_infos[spot->rule->needs[0] - 1];
+        if (needed == rk_field_info(RK_FIELD_BY_KEY)) {
+            json_object_del(body, "id");
+            json_object_set_new(body, "topic", json_string("t"));
+        }
         json_object_set_new(spot->sub != NULL ? target : body, needed->name,
                             needed->kind == RK_KIND_U64    ? json_integer(1)
                             : needed->kind == RK_KIND_BOOL ? json_true()

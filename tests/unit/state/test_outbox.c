@@ -131,7 +131,8 @@ static void test_fanout_copies_to_matching_subscriptions(void **state)
                        "'unique':{'key':'u'},'headers':{'region':'eu-1'}}";
     q_keep(first, q_json(bench, RK_OP_QUEUE_PUBLISH, "%s", body)->id);
     assert_true(is_text(q_json(bench, RK_OP_QUEUE_PUBLISH, "%s", body)->id, first));
-    (void)q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','data':2,'unique':{'key':'u'}}");
+    (void)q_json(bench, RK_OP_QUEUE_PUBLISH,
+                 "{'topic':'t','data':2,'tenant':'a','unique':{'key':'u'}}");
     bench_restore(bench);
     assert_int_equal(q_info(bench, "t")->outbox, 3);
     assert_int_equal(q_info(bench, "t")->subscriptions, 2);
