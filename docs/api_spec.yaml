@@ -4930,6 +4930,54 @@ paths:
                 "$ref": "#/components/schemas/queue.remove.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/wait_for:
+    post:
+      operationId: "queue.wait_for"
+      summary: "Let a job wait for a job set"
+      description: "Requeues a delivery without using an attempt, and makes it ready when the set has ended. The job keeps its place, and its sets are retained. Fails with `deadlock` if the set cannot end before the job. It needs the permission `jobset.info` for each set. A rule that allows `queue.return` also allows this operation.\n\nPermission: `queue.wait_for`. Built-in roles: `admin`, `app`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.wait_for"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              to: "photos"
+              jobset: "album-7"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.wait_for"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.wait_for.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.wait_for.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
     post:
       operationId: "raw.publish"
@@ -7831,7 +7879,7 @@ components:
                     default: "queued"
                   replace:
                     type: "boolean"
-                    description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                    description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
                     default: false
                   delay_max_ms:
                     type: "integer"
@@ -7926,7 +7974,7 @@ components:
               default: "queued"
             replace:
               type: "boolean"
-              description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+              description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
               default: false
             delay_max_ms:
               type: "integer"
@@ -8112,7 +8160,7 @@ components:
           description: "With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or `unique`. Otherwise absent."
         replaced:
           type: "boolean"
-          description: "With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent."
+          description: "With `unique.replace` and `data`: true if a waiting job took the data, or was removed. Otherwise absent."
         results:
           type: "array"
           items:
@@ -8126,7 +8174,7 @@ components:
                 description: "Whether the message was a duplicate."
               replaced:
                 type: "boolean"
-                description: "True if a waiting job took the data. Otherwise absent."
+                description: "True if a waiting job took the data, or was removed. Otherwise absent."
             required:
               - "id"
               - "duplicate"
@@ -8466,7 +8514,7 @@ components:
                     default: "queued"
                   replace:
                     type: "boolean"
-                    description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                    description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
                     default: false
                   delay_max_ms:
                     type: "integer"
@@ -8987,6 +9035,11 @@ components:
               unique_key:
                 type: "string"
                 description: "The unique key that the message holds or is debounced by, or that a dead letter had. Absent for the scope `window`."
+              waiting_for:
+                type: "object"
+                additionalProperties:
+                  type: "string"
+                description: "As in `queue.job`."
             required:
               - "message_id"
               - "state"
@@ -10382,6 +10435,14 @@ components:
         tenant:
           type: "string"
           description: "The job's tenant, if it has one."
+        replaced_by:
+          type: "string"
+          description: "If a job with `unique.replace` has removed this one: its message ID."
+        waiting_for:
+          type: "object"
+          additionalProperties:
+            type: "string"
+          description: "The `topic` and `name` of the set of its last `queue.wait_for`, until the job fails or ends."
         revision:
           type: "string"
           description: "An opaque string that changes with `state`, `attempts` and `progress`."
@@ -14187,7 +14248,7 @@ components:
                   default: "queued"
                 replace:
                   type: "boolean"
-                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
                   default: false
                 delay_max_ms:
                   type: "integer"
@@ -14301,7 +14362,7 @@ components:
                   default: "queued"
                 replace:
                   type: "boolean"
-                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
                   default: false
                 delay_max_ms:
                   type: "integer"
@@ -14429,7 +14490,7 @@ components:
                   default: "queued"
                 replace:
                   type: "boolean"
-                  description: "Debounce. A waiting job with this key keeps its ID and its place, takes the new data and options, and starts its attempts again. If the job is in flight, a new job takes the key and waits for it. Not allowed with `group` or in a job set."
+                  description: "Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the new data and options. Otherwise a new job takes the key. It waits while the earlier one is in flight or waits for a job set, and else removes it. It also deletes the key's letter in `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be removed. Not allowed with `group` or in a job set."
                   default: false
                 delay_max_ms:
                   type: "integer"
@@ -16095,6 +16156,96 @@ components:
       required:
         - "ok"
         - "count"
+    queue.wait_for:
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Delivery ID."
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Fail with `invalid` unless the job belongs to this topic."
+        to:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic of the job set."
+        jobset:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the job set."
+        delay_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 2592000000
+          description: "Milliseconds after which the job is ready even if the set has not ended. This ends the wait if the node that took the request fails. Default: a quarter of the set's age, from 20 s to 5 minutes."
+        other_topics:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "The topic of each set in `other_jobsets`."
+        other_jobsets:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "The names of other sets that the job needs when it runs again."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect. Requires `seq`."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1. Requires `client`."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "id"
+        - "to"
+        - "jobset"
+    queue.wait_for.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
     FoundTopic:
       type: "object"
       properties:

@@ -15,7 +15,7 @@ target_link_libraries(rk_msgpack INTERFACE ${RK_MSGPACK_LIBRARY})
 rk_library(rk_api
     SOURCES
         delivery_id.c engines.c fault.c jobset.c lines.c rights.c table.c
-        contracts/cache_policy.c contracts/outbox.c contracts/selection.c
+        contracts/cache_policy.c contracts/outbox.c contracts/selection.c contracts/waiting.c
         log/fingerprint.c log/kept.c log/reply_log.c log/request_log.c
         encoding/in_json.c encoding/json.c encoding/json_text.c encoding/json_number.c
         encoding/in_msgpack.c encoding/msgpack_keys.c encoding/pack.c encoding/unpack.c

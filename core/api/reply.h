@@ -60,8 +60,9 @@ struct rk_delivery_out {
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
     struct rk_slice tenant;
     struct rk_slice jobset;
-    struct rk_slice unique_key; /* peek */
-    struct rk_slice topic;      /* consume with `topics` */
+    struct rk_slice unique_key;    /* peek */
+    struct rk_headers waiting_for; /* peek: "topic" and "name" of a job set, or empty */
+    struct rk_slice topic;         /* consume with `topics` */
     uint64_t
         published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
     uint64_t first_delivered_at; /* consume with `details` */
@@ -149,7 +150,9 @@ struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
     uint32_t attempts, failures;
     uint64_t published_at, taken_at, ended_at;
     struct rk_value progress, result;
-    struct rk_slice id; /* in queue.finished */
+    struct rk_slice id;            /* in queue.finished */
+    struct rk_slice replaced_by;   /* a message ID */
+    struct rk_headers waiting_for; /* as in struct rk_delivery_out */
 };
 
 /* The `revision` of queue.job. Every node and engine computes the same text. */

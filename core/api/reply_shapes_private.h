@@ -74,7 +74,7 @@ SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET),
       DELIVERY(U64, failed_at, SET), DELIVERY(U32, failures, SET),
       DELIVERY(BOOL, alone, SET), DELIVERY(TEXT, jobset, SET),
-      DELIVERY(TEXT, unique_key, SET));
+      DELIVERY(TEXT, unique_key, SET), DELIVERY(HEADERS, waiting_for, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -163,11 +163,12 @@ SHAPE(topic_numbers, rk_topic_line, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 SHAPE(cache_numbers, rk_cache_line, CACHE_NUMBERS);
 
 #define JOB(kind, member, when) PART_OF(rk_job_out, kind, member, #member, when)
-GROWN_SHAPE(job, rk_job_out, 1, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
+GROWN_SHAPE(job, rk_job_out, 3, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
             JOB(U32, attempts, ALWAYS), JOB(U32, failures, ALWAYS),
             JOB(U64, published_at, ALWAYS), JOB(TEXT, consumer, SET),
             JOB(U64, taken_at, SET), JOB(U64, ended_at, SET), JOB(TEXT, reason, SET),
-            JOB(VALUE, progress, SET), JOB(VALUE, result, SET), JOB(TEXT, tenant, SET));
+            JOB(VALUE, progress, SET), JOB(VALUE, result, SET), JOB(TEXT, tenant, SET),
+            JOB(TEXT, replaced_by, SET), JOB(HEADERS, waiting_for, SET));
 GROWN_SHAPE(finished_line, rk_job_out, 1, JOB(TEXT, id, ALWAYS), JOB(TEXT, state, ALWAYS),
             JOB(U32, attempts, ALWAYS), JOB(U64, published_at, ALWAYS),
             JOB(TEXT, consumer, SET), JOB(U64, taken_at, SET), JOB(U64, ended_at, ALWAYS),
@@ -292,7 +293,7 @@ GROWN_SHAPE(log_listed, rk_listed, 4, LISTED(TEXT, name, "name", ALWAYS),
             LISTED(U64, waiter_count, "waiters", ALWAYS),
             LISTED(U64, fence, "fence", ALWAYS), LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
             LISTED(U64, message_count, "messages", ALWAYS), LOCK_AGES);
-GROWN_SHAPE(log_delivery, rk_delivery_out, 13, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 14, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
@@ -300,7 +301,8 @@ GROWN_SHAPE(log_delivery, rk_delivery_out, 13, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
             DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET),
             DELIVERY(U32, failures, SET), DELIVERY(TEXT, jobset, SET),
-            DELIVERY(BOOL, is_final, SET), DELIVERY(TEXT, unique_key, SET));
+            DELIVERY(BOOL, is_final, SET), DELIVERY(TEXT, unique_key, SET),
+            DELIVERY(HEADERS, waiting_for, SET));
 GROWN_SHAPE(log_result, rk_result, 1, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
             RESULT(U64, version, "version", ALWAYS),
             RESULT(BOOL, deleted, "deleted", ALWAYS),

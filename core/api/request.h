@@ -263,9 +263,10 @@ struct rk_request {
     struct rk_strings rules; /* of a role (rights.h), or the logged scope of a redrive */
     struct rk_strings topics;
     struct rk_strings tags;
-    struct rk_strings jobset_keys;   /* one for each message */
-    struct rk_strings jobset_hashes; /* likewise */
-    struct rk_strings results;       /* of an ack: JSON texts, one for each ID */
+    struct rk_strings jobset_keys;                 /* one for each message */
+    struct rk_strings jobset_hashes;               /* likewise */
+    struct rk_strings other_topics, other_jobsets; /* of queue.wait_for; equally long */
+    struct rk_strings results; /* of an ack: JSON texts, one for each ID */
     /* Topic prefixes to which the node restricts queue.find and calls by message id; empty:
      * no restriction. Set from the caller's role; never on the wire or in the log. */
     struct rk_strings scope;

@@ -185,6 +185,7 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
             "\"%.*s\": these operations do not accept a prefix; remove the prefix", shown,
             (const char *)rule.data);
     if (rk_rights_have(ops, RK_OP_QUEUE_CONSUME)) set(ops, RK_OP_QUEUE_WATCH);
+    if (rk_rights_have(ops, RK_OP_QUEUE_RETURN)) set(ops, RK_OP_QUEUE_WAIT_FOR);
     add_company(rights, ops);
     if (blank != NULL) return add_prefixed(rights, ops, prefix);
     for (int i = 0; i < RK_RIGHT_WORDS; i++)

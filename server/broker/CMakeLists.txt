@@ -1,7 +1,7 @@
 rk_library(rk_broker
     SOURCES
         broker.c held.c requests.c evicted_jobs.c job_waits.c search.c set_owners.c
-        stated_topic.c dead_topic.c
+        stated_topic.c dead_topic.c waiting/sleepers.c waiting/wait_for.c
         backup.c definitions.c discard.c redrive.c redrive_data.c
         relay.c relay_trim.c repair.c routes.c fan_out.c due_times.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c

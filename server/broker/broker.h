@@ -62,6 +62,10 @@ bool rk_broker_run(struct rk_broker *broker);
 /* The next time (boot_ms) at which rk_broker_run has work. */
 uint64_t rk_broker_next_run(const struct rk_broker *broker);
 
+/* The node is shutting down, so the broker wakes the jobs that wait for job sets. */
+void rk_broker_stop(struct rk_broker *broker);
+bool rk_broker_has_stopped(const struct rk_broker *broker);
+
 /* Time zones are read again when they are next used. */
 void rk_broker_reload(struct rk_broker *broker);
 

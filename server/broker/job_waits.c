@@ -6,6 +6,7 @@
  * A job can end without leaving a record. The event then tells how it has ended. */
 #include "broker/broker_internal.h"
 #include "broker/held.h"
+#include "broker/waiting/sleepers.h"
 
 #include "api/rights.h"
 #include "base/alloc.h"
@@ -271,6 +272,7 @@ void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *
 {
     struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
     struct job *job = job_find(waits, id);
+    rk_sleepers_notify(broker, id);
     if (ending == RK_ENDING_REMOVED && id->attempt != 0)
         waits->removals[hash_of(id) % REMOVALS_MAX] = hash_of(id);
     if (job == NULL) return;

@@ -110,9 +110,9 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
 const struct rk_broker_module rk_stated_topic_module = {
     .open = rk_held_open,
     .close = rk_held_close,
-    .operations =
-        RK_BROKER_OPERATIONS(RK_OP_QUEUE_ACK, RK_OP_QUEUE_NACK, RK_OP_QUEUE_RETURN,
-                             RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_PROGRESS, RK_OP_QUEUE_DELETE),
+    .operations = RK_BROKER_OPERATIONS(
+        RK_OP_QUEUE_ACK, RK_OP_QUEUE_NACK, RK_OP_QUEUE_RETURN, RK_OP_QUEUE_EXTEND,
+        RK_OP_QUEUE_PROGRESS, RK_OP_QUEUE_DELETE, RK_OP_QUEUE_WAIT_FOR),
     .intercept = intercept,
     .dropped = rk_held_dropped,
 };

@@ -43,7 +43,9 @@ static void check_stop(struct rk_worker *worker)
     uint64_t now = rk_clock_us();
     if (!rk_host_is_idle(worker->host) && now < worker->stop_by_us) return;
     if (worker->stop_by_us > now + DRAIN_US) worker->stop_by_us = now + DRAIN_US;
-    if (rk_calls_count(&worker->calls) > 0 && now < worker->stop_by_us) return;
+    bool is_busy = rk_calls_count(&worker->calls) > 0 ||
+                   !rk_broker_has_stopped(worker->services.broker);
+    if (is_busy && now < worker->stop_by_us) return;
     worker->reactor.is_over = true;
 }
 

@@ -39,6 +39,7 @@ static void on_signal(void *context, int number)
     worker->stop_by_us = rk_clock_us() + STOP_US;
     rk_listeners_stop(worker->listeners);
     rk_reactor_touch(&worker->reactor);
+    if (worker->services.broker != NULL) rk_broker_stop(worker->services.broker);
     rk_host_stop(worker->host);
 }
 

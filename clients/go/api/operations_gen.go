@@ -130,6 +130,7 @@ var Operations = map[string]Operation{
 	"queue.tenants":       {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.top":           {Effect: EffectRead, Route: RouteAll},
 	"queue.unsubscribe":   {Effect: EffectWrite, Route: RouteZero},
+	"queue.wait_for":      {Effect: EffectWrite, Route: RouteID, RouteFields: []string{"id"}},
 	"queue.watch":         {Effect: EffectRead, Route: RouteID, RouteFields: []string{"id"}, Waits: true},
 	"quota.delete":        {Effect: EffectWrite, Route: RouteZero},
 	"quota.list":          {Effect: EffectRead, Route: RouteZero},

@@ -1257,9 +1257,11 @@ type Unique struct {
 	// acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`. With `replace`, it
 	// is always `acked`. Default: `queued`. Values: `queued`, `acked`, `window`.
 	Scope string `msgpack:"scope,omitempty"`
-	// Debounce. A waiting job with this key keeps its ID and its place, takes the new data and
-	// options, and starts its attempts again. If the job is in flight, a new job takes the key and
-	// waits for it. Not allowed with `group` or in a job set.
+	// Debounce. A job with this key that was never delivered keeps its ID and its place, and takes the
+	// new data and options. Otherwise a new job takes the key. It waits while the earlier one is in
+	// flight or waits for a job set, and else removes it. It also deletes the key's letter in
+	// `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be
+	// removed. Not allowed with `group` or in a job set.
 	Replace bool `msgpack:"replace,omitempty"`
 	// With `replace`: the job is due at most this many milliseconds after its first publish that was
 	// not delivered. It must be at least the message's delay. Requires `replace`.
@@ -2829,6 +2831,10 @@ type QueueJobResponse struct {
 	Result Value `msgpack:"result,omitempty"`
 	// The job's tenant, if it has one.
 	Tenant string `msgpack:"tenant,omitempty"`
+	// If a job with `unique.replace` has removed this one: its message ID.
+	ReplacedBy string `msgpack:"replaced_by,omitempty"`
+	// The `topic` and `name` of the set of its last `queue.wait_for`, until the job fails or ends.
+	WaitingFor map[string]string `msgpack:"waiting_for,omitempty"`
 	// An opaque string that changes with `state`, `attempts` and `progress`.
 	Revision string `msgpack:"revision,omitempty"`
 	// The last 8 failed deliveries. Absent if none are recorded.
@@ -3087,6 +3093,8 @@ type QueuePeekMessage struct {
 	// The unique key that the message holds or is debounced by, or that a dead letter had. Absent for
 	// the scope `window`.
 	UniqueKey string `msgpack:"unique_key,omitempty"`
+	// As in `queue.job`.
+	WaitingFor map[string]string `msgpack:"waiting_for,omitempty"`
 }
 
 // QueuePlanRequest is the request of `queue.plan`.
@@ -3270,7 +3278,8 @@ type QueuePublishResponse struct {
 	// With `report_duplicates` and `data`: true if nothing was stored because of `publish_id` or
 	// `unique`. Otherwise absent.
 	Duplicate bool `msgpack:"duplicate,omitempty"`
-	// With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent.
+	// With `unique.replace` and `data`: true if a waiting job took the data, or was removed. Otherwise
+	// absent.
 	Replaced bool `msgpack:"replaced,omitempty"`
 	// With `messages`, and `report_duplicates` or `unique.replace`: one result per message.
 	Results []QueuePublishResult `msgpack:"results,omitempty"`
@@ -3286,7 +3295,7 @@ type QueuePublishResult struct {
 	ID string `msgpack:"id"`
 	// Whether the message was a duplicate.
 	Duplicate bool `msgpack:"duplicate"`
-	// True if a waiting job took the data. Otherwise absent.
+	// True if a waiting job took the data, or was removed. Otherwise absent.
 	Replaced bool `msgpack:"replaced,omitempty"`
 }
 
@@ -3759,6 +3768,44 @@ type QueueUnsubscribeResponse struct {
 	OK bool `msgpack:"ok"`
 	// True if the subscription existed.
 	Deleted bool `msgpack:"deleted"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
+// QueueWaitForRequest is the request of `queue.wait_for`.
+//
+// Requeues a delivery without using an attempt, and makes it ready when the set has ended. The job
+// keeps its place, and its sets are retained. Fails with `deadlock` if the set cannot end before
+// the job. It needs the permission `jobset.info` for each set. A rule that allows `queue.return`
+// also allows this operation.
+//
+// Permission: `queue.wait_for`. Built-in roles: `admin`, `app`.
+type QueueWaitForRequest struct {
+	// Delivery ID.
+	ID string `msgpack:"id"`
+	// Fail with `invalid` unless the job belongs to this topic.
+	Topic string `msgpack:"topic,omitempty"`
+	// Topic of the job set.
+	To string `msgpack:"to"`
+	// Name of the job set.
+	Jobset string `msgpack:"jobset"`
+	// Milliseconds after which the job is ready even if the set has not ended. This ends the wait if
+	// the node that took the request fails. Default: a quarter of the set's age, from 20 s to 5
+	// minutes.
+	DelayMs int64 `msgpack:"delay_ms,omitempty"`
+	// The topic of each set in `other_jobsets`.
+	OtherTopics []string `msgpack:"other_topics,omitempty"`
+	// The names of other sets that the job needs when it runs again.
+	OtherJobsets []string `msgpack:"other_jobsets,omitempty"`
+}
+
+// Method returns "queue.wait_for".
+func (QueueWaitForRequest) Method() string { return "queue.wait_for" }
+
+// QueueWaitForResponse is the response of `queue.wait_for`.
+type QueueWaitForResponse struct {
+	// Always true.
+	OK bool `msgpack:"ok"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`
 }

@@ -30,7 +30,7 @@
 #define RK_API_DEAD_LETTER_H
 
 #include "api/contracts/debounce.h"
-#include "api/jobset.h"
+#include "api/contracts/waiting.h"
 
 enum {
     RK_LATE_ACK_MS = 3600000,
@@ -65,8 +65,8 @@ enum {
 #define RK_NOTICE_HANDLED RK_SLICE_LITERAL("handled") /* acked, copied or moved on */
 
 /* Of a job that has returned from a dead_topic: its attempts until then, in decimal. Its
- * delivery IDs continue from there, but `attempt` starts again at 1. A replaced job has it
- * too, followed by a comma and a time: see debounce.h. */
+ * delivery IDs continue from there, but `attempt` starts again at 1. A job that was
+ * replaced before machine version 26 can have it too, followed by a comma and a time. */
 #define RK_HEADER_ATTEMPTS RK_SLICE_LITERAL("\0attempts")
 
 /* Marks a dead letter on the way back to its source, with its original ID and the
@@ -162,28 +162,33 @@ static inline struct rk_restart rk_restart_parse(struct rk_slice value)
     return (struct rk_restart){numbers[0], numbers[1]};
 }
 
-/* Replaces the hidden headers of a response's line with the values that they stand for. */
-static inline void rk_line_reveal(struct rk_delivery_out *line, bool is_delivery)
+/* Replaces the hidden headers of a response's line with the values that they stand for.
+ * RK_ENOMEM. */
+RK_MUST_CHECK static inline enum rk_status
+rk_line_reveal(struct rk_delivery_out *line, bool is_delivery, struct rk_arena *arena)
 {
     if (rk_group_is_hidden(line->group)) {
         if (!is_delivery) line->unique_key = rk_hidden_group_key(line->group);
         line->group = RK_SLICE_EMPTY;
     }
-    if (line->headers.count == 0) return;
+    if (line->headers.count == 0) return RK_OK;
     if (rk_slice_is_equal(line->headers.items[0].name, RK_HEADER_JOBSET)) {
         line->jobset = rk_jobset_tag_parse(line->headers.items[0].value).name;
         line->headers.items++;
         line->headers.count--;
     }
     (void)rk_headers_take(&line->headers, RK_HEADER_STEP);
+    (void)rk_headers_take(&line->headers, RK_HEADER_PUBLISHED);
+    const struct rk_slice waiting = rk_headers_take(&line->headers, RK_HEADER_WAITING);
     const struct rk_slice letter = rk_headers_take(&line->headers, RK_HEADER_LETTER);
     uint64_t earlier =
         rk_restart_parse(rk_headers_take(&line->headers, RK_HEADER_ATTEMPTS)).attempts;
     if (earlier <= line->attempt) line->attempt -= (uint32_t)earlier;
-    if (is_delivery) return;
+    if (is_delivery) return RK_OK;
     const struct rk_letter parsed = rk_letter_parse(letter);
     line->failed_at = parsed.failed_at;
     if (line->unique_key.size == 0) line->unique_key = parsed.unique_key;
+    return rk_waiting_show(&line->waiting_for, waiting, arena);
 }
 
 /* The tag of a next step, or a zeroed one. */

@@ -6,16 +6,22 @@
  * RK_COMPOSITION_VERSION. A tenant's new job joins that group while the tenant has an
  * earlier job in it, so that the two do not overlap.
  *
- * A publish replaces the key's holder if that is a waiting, debounced job of the same
- * tenant. Otherwise a new job takes the key. A debounced job is superseded once another one
- * of its tenant holds its key. It then ends as removed instead of being retried or buried.
+ * A publish changes the key's holder in place if that has never been delivered. Otherwise a
+ * new job, the successor, takes the key. The earlier job stays while it is busy, which is
+ * in flight or with RK_HEADER_WAITING, and is superseded meanwhile. Otherwise it ends as
+ * removed, and its record names the successor. So do the key's letters in <topic>/dead.
  *
- * A debounced dead letter that is redriven is removed if a newer job has superseded it. It
- * takes the key from an older one.
+ * A holder that was published without `replace` ends in the same way, unless it is busy, or
+ * has a group or a job set. Those make the publish fail. A copy or a follow-up cannot fail,
+ * so it only takes the key from any such holder.
  *
- * A replaced job keeps its delivery numbers, so that earlier deliveries are stale. If it
- * was delivered before, RK_HEADER_ATTEMPTS restarts its `attempt`, and also holds the time
- * from which `delay_max_ms` counts. Otherwise that is the time of its publish. */
+ * When a debounced dead letter returns to a key that a debounced job holds, the one with
+ * the later RK_HEADER_PUBLISHED supersedes the other. Numbers decide between equal times.
+ *
+ * Before machine version 26, a publish changes any debounced holder that is not in flight,
+ * and leaves other holders and dead letters. If the job was delivered before, it keeps its
+ * delivery numbers, and RK_HEADER_ATTEMPTS restarts its `attempt` and its `delay_max_ms`.
+ */
 #ifndef RK_API_DEBOUNCE_H
 #define RK_API_DEBOUNCE_H
 
@@ -25,6 +31,11 @@ enum {
     RK_GROUP_MAX = 1 + RK_NAME_MAX, /* bytes of a stored group, which may be hidden */
     RK_GROUP_SEARCHED_MAX = 64, /* jobs of a group among which that earlier one is found */
 };
+
+/* Hidden; see dead_letter.h. The time of a debounced job's last publish, in ms since 1970.
+ * The number of digits is fixed, so that the cost of a message is known beforehand. */
+#define RK_HEADER_PUBLISHED RK_SLICE_LITERAL("\0at")
+enum { RK_PUBLISHED_DIGITS = 13 };
 
 /* No name starts with either byte. */
 enum rk_group_mark { RK_GROUP_OF_TOPIC = 0x00, RK_GROUP_OF_TENANT = 0xff };

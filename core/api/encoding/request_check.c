@@ -497,6 +497,25 @@ static enum rk_status check_hashes(const struct rk_place *place,
     return RK_OK;
 }
 
+/* The engines check the holders of keys before they store anything, so they would not see a
+ * holder that the same batch stores. */
+static enum rk_status check_replacements(const struct rk_place *place,
+                                         const struct rk_request *request)
+{
+    const struct rk_message_in *end = request->messages + request->message_count;
+    for (const struct rk_message_in *in = request->messages; in < end; in++) {
+        if (in->group.size == 0 || in->unique_key.size == 0) continue;
+        for (const struct rk_message_in *later = in + 1; later < end; later++)
+            if (later->replaces && rk_slice_is_equal(later->unique_key, in->unique_key) &&
+                rk_slice_is_equal(later->tenant, in->tenant))
+                return rk_fault(place, RK_EINVAL, "messages",
+                                "item %td cannot replace item %td, which has a group; "
+                                "remove that group",
+                                later - request->messages, in - request->messages);
+    }
+    return RK_OK;
+}
+
 static enum rk_status check_jobs(const struct rk_place *place,
                                  const struct rk_request *request)
 {
@@ -510,6 +529,12 @@ static enum rk_status check_jobs(const struct rk_place *place,
             return rk_fault(place, RK_EINVAL, "jobset",
                             "cannot be combined with unique.replace; remove one of them");
     if (request->jobset_hashes.count != 0) return check_hashes(place, request);
+    if (request->op == RK_OP_QUEUE_PUBLISH && request->message_count > 1)
+        return check_replacements(place, request);
+    if (request->other_topics.count != request->other_jobsets.count)
+        return rk_fault(place, RK_EINVAL, "other_topics",
+                        "%u topics given for %u other_jobsets; pass one for each",
+                        request->other_topics.count, request->other_jobsets.count);
     if (rk_request_repairs(request) && request->ids.count != 1)
         return rk_fault(place, RK_EINVAL, "data", "needs exactly one ID in ids");
     return request->results.count != 0 ? check_results(place, request) : RK_OK;

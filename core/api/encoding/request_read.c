@@ -444,8 +444,8 @@ static enum rk_status take_single(struct read *read, const struct rk_op_info *in
 static enum rk_status make_plural(struct read *read)
 {
     struct rk_request *out = read->out;
-    bool has_ids = false, has_keys = false;
     const struct rk_op_info *info = rk_op_info(out->op);
+    bool has_ids = info->names == RK_NAMES_IDS, has_keys = false;
     bool has_single = out->id.data != NULL || out->key.data != NULL;
     for (uint32_t i = 0; has_single && !has_ids && !has_keys && i < info->rule_count; i++) {
         has_ids |= info->rules[i].field == RK_FIELD_IDS;

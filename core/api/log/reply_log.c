@@ -49,6 +49,7 @@ RK_TEMPLATE bool is_set(const struct rk_part *part, const void *base)
     case RK_PART_TEXT: return ((const struct rk_slice *)at)->size > 0;
     case RK_PART_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
     case RK_PART_STRINGS: return ((const struct rk_strings *)at)->count > 0;
+    case RK_PART_HEADERS: return ((const struct rk_headers *)at)->count > 0;
     case RK_PART_FURTHER: return further_parts(base) != 0;
     case RK_PART_LIST: return *count_of(part, base) > 0;
     default: RK_ASSERT(part->kind == RK_PART_INLINE); return pointer_of(part, base) != NULL;

@@ -526,6 +526,13 @@ rk_request_decode(struct rk_request *out, struct rk_slice bytes, struct rk_arena
         ((out->entry_count == 0 && !rk_fields_have(fields, RK_FIELD_VALUE)) ||
          out->tags.count > RK_TAGS_MAX))
         status = RK_EPROTO;
-    if (status == RK_OK) restore_single(out);
-    return status;
+    if (status != RK_OK) return status;
+    restore_single(out);
+    if (info->names != RK_NAMES_IDS || out->ids.count != 0 || out->id.size == 0)
+        return RK_OK;
+    /* An operation without a batch form is served like the others that name messages. */
+    out->ids = (struct rk_strings){rk_arena_alloc(arena, sizeof(out->id)), 1};
+    if (out->ids.items == NULL) return RK_ENOMEM;
+    out->ids.items[0] = out->id;
+    return RK_OK;
 }

@@ -130,6 +130,8 @@ static enum rk_status message_fill(struct rk_machine *machine,
     rk_topic_uncount(machine, topic); /* the caller spills by the totals */
     topic->order++;
     *number = message->object.id;
+    if (from->is_delayed && rk_message_header(message, RK_HEADER_WAITING).size != 0)
+        message->requeue_order = RK_ORDER_WAITING;
     message_time(machine, message, from);
     status = rk_message_attach(machine, NULL, message, topic);
     if (status == RK_OK) status = rk_jobset_claim_row(machine, message);

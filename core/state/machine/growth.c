@@ -144,6 +144,21 @@ static void add_recall(struct rk_growth *growth, struct rk_ref letter)
     growth->bytes += BURIAL_BYTES + (letter.run != NULL ? rk_ref_cost(letter) : 0);
 }
 
+/* A replaced job and each obsolete letter can leave a record. */
+static void add_debounce(struct rk_growth *growth, const struct rk_machine *machine,
+                         const struct rk_topic *topic, enum rk_op op,
+                         const struct rk_message_in *in)
+{
+    const struct rk_ref holder = rk_debounce_needed(machine, topic, op, in);
+    if (holder.run != NULL) growth->bytes += rk_ref_cost(holder) + OBJECT_BYTES;
+    if (machine->version < RK_COMPOSITION_VERSION || !in->replaces) return;
+    growth->bytes += rk_debounce_cost(machine, in) - rk_publish_cost(in);
+    if (topic == NULL || (topic->settings.keep_ms == 0 && machine->queues->jobs.count == 0))
+        return;
+    growth->bytes += (1 + (uint64_t)rk_debounce_letter_count(machine, topic, in)) *
+                     (record_bytes(topic) + in->tenant.size + 16);
+}
+
 /* queue.publish and internal.deliver. */
 static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *machine,
                             const struct rk_request *request)
@@ -167,8 +182,8 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
             continue;
         if (in->publish_id.size != 0)
             add_record(growth, RK_HOLDS_PUBLISH_IDS, key_bytes(in, in->publish_id));
-        const struct rk_ref replaced = rk_debounce_target(machine, topic, in);
-        if (replaced.run != NULL) growth->bytes += rk_ref_cost(replaced) + OBJECT_BYTES;
+        if (in->replaces || in->group.size != 0)
+            add_debounce(growth, machine, topic, request->op, in);
         if (is_fanout)
             add_copies(growth, machine, source, in);
         else
@@ -338,6 +353,8 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
     if (request->unique_key.size != 0)
         growth->bytes +=
             2 * (RK_JOB_BYTES + request->topic.size + request->tenant.size + 32);
+    if (request->op == RK_OP_QUEUE_WAIT_FOR)
+        growth->bytes += request->to.size + request->jobset.size + 48;
     bool is_progress = request->op == RK_OP_QUEUE_PROGRESS;
     if (is_progress) growth->bytes += ids->count * (RK_JOB_BYTES + RK_NAME_MAX + 32);
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
@@ -378,6 +395,11 @@ static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *m
 
     growth->spillable_bytes = thaw_bytes(machine, dead, count, bytes_max) +
                               (has_own ? thaw_bytes(machine, base, count, bytes_max) : 0);
+    /* A debounced letter loads the holder of its key. */
+    const struct rk_topic *to = rk_topic_find(machine, request->to);
+    if (to != NULL && machine->version >= RK_COMPOSITION_VERSION && dead != NULL &&
+        machine->queues->cold.uniques.root != NULL)
+        growth->spillable_bytes += thaw_bytes(machine, to, smaller(count, held), bytes_max);
     growth->thawed_bytes = growth->spillable_bytes;
     growth->purpose = growth->thawed_bytes != 0 ? RK_FOR_DRAINING : RK_FOR_FREEING;
     growth->bytes += growth->spillable_bytes + 2 * BURIAL_BYTES +

@@ -322,7 +322,8 @@ static bool may_suspend(const struct rk_machine *machine, enum rk_op op)
     return op == RK_OP_QUEUE_CONSUME || op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK ||
            op == RK_OP_QUEUE_EXTEND || op == RK_OP_QUEUE_PROGRESS ||
            op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_REDRIVE || op == RK_OP_COMPACT ||
-           op == RK_OP_DELIVER || op == RK_OP_QUEUE_PUBLISH;
+           op == RK_OP_DELIVER || op == RK_OP_QUEUE_PUBLISH || op == RK_OP_QUEUE_WAIT_FOR ||
+           op == RK_OP_WAKE;
 }
 
 /* An entry that may be suspended is decoded from a copy, which outlives the call. */

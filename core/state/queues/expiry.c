@@ -15,23 +15,31 @@ uint64_t rk_ttl_delay(const struct rk_machine *machine, const struct rk_message_
     return in->deliver_at > now ? in->deliver_at - now : 0;
 }
 
+/* The step that covers a message, or NULL. */
+static const struct rk_ttl_step *step_of(const struct rk_topic *topic, uint64_t order)
+{
+    const struct rk_ttl_steps *steps = topic->ttl_steps;
+    for (uint64_t i = 0; steps != NULL && i < steps->count; i++)
+        if (order <= steps->items[i].order) return &steps->items[i];
+    return NULL;
+}
+
 void rk_ttl_take(const struct rk_machine *machine, struct rk_message *message,
                  const struct rk_topic *topic, uint64_t delay_ms)
 {
     uint64_t ttl_ms = topic->settings.ttl_ms;
+    /* A replaced job keeps its order, and a step extends it from that step's TTL. */
+    const struct rk_ttl_step *step = ttl_ms != 0 ? step_of(topic, message->order) : NULL;
+    if (step != NULL && machine->version >= RK_COMPOSITION_VERSION) ttl_ms = step->taken_ms;
     message->expires_at = ttl_ms != 0 ? machine->time_ms + delay_ms + ttl_ms : 0;
     message->has_topic_ttl = ttl_ms != 0 && machine->version >= RK_SAFEGUARDS_VERSION;
 }
 
 uint64_t rk_ttl_extend(const struct rk_topic *topic, uint64_t order, uint64_t expires_at)
 {
-    const struct rk_ttl_steps *steps = topic->ttl_steps;
-    for (uint64_t i = 0; steps != NULL && i < steps->count; i++) {
-        const struct rk_ttl_step *step = &steps->items[i];
-        if (order > step->order) continue;
-        return step->granted_ms != 0 ? expires_at + step->granted_ms - step->taken_ms : 0;
-    }
-    return expires_at;
+    const struct rk_ttl_step *step = step_of(topic, order);
+    if (step == NULL) return expires_at;
+    return step->granted_ms != 0 ? expires_at + step->granted_ms - step->taken_ms : 0;
 }
 
 uint64_t rk_message_expiry(const struct rk_message *message)

@@ -32,7 +32,7 @@ struct rk_message;
 /* The time until a message that arrives now is due, which its topic's TTL does not count.
  */
 uint64_t rk_ttl_delay(const struct rk_machine *machine, const struct rk_message_in *in);
-/* Gives an arriving message the TTL of its topic. */
+/* Gives an arriving message, whose order is set, the TTL of its topic. */
 void rk_ttl_take(const struct rk_machine *machine, struct rk_message *message,
                  const struct rk_topic *topic, uint64_t delay_ms);
 /* The expiry of a message that took the TTL of this topic. 0: never. */

@@ -351,7 +351,7 @@ static enum rk_status attach_restored(struct rk_machine *machine,
     if (object == NULL) return RK_EPROTO;
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
     bool is_snoozed =
-        message->requeue_order == RK_ORDER_SNOOZED && message->state == RK_MESSAGE_DELAYED;
+        message->requeue_order >= RK_ORDER_WAITING && message->state == RK_MESSAGE_DELAYED;
     if (message->order > topic->order ||
         (message->requeue_order > topic->order && !is_snoozed) ||
         (message->encoding == RK_MESSAGE_ENTRY) != (topic->outbox != NULL))
@@ -377,6 +377,8 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_NACK, rk_queue_nack, NULL},
     {RK_OP_QUEUE_EXTEND, rk_queue_extend, NULL},
     {RK_OP_QUEUE_RETURN, rk_queue_return, NULL},
+    {RK_OP_QUEUE_WAIT_FOR, rk_queue_wait_for, NULL},
+    {RK_OP_WAKE, rk_queue_wake, NULL},
     {RK_OP_QUEUE_DELETE, rk_queue_delete, NULL},
     {RK_OP_QUEUE_CONFIGURE, rk_queue_configure, NULL},
     {RK_OP_QUEUE_PAUSE, rk_queue_pause, NULL},

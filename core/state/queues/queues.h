@@ -38,6 +38,8 @@ enum {
 
 /* The requeue_order of a snoozed message, which gets its position when it becomes ready. */
 #define RK_ORDER_SNOOZED UINT64_MAX
+/* That of a message that queue.wait_for has delayed. It returns to its `order`. */
+#define RK_ORDER_WAITING (UINT64_MAX - 1)
 
 enum rk_message_state { /* stand in records */
                         RK_MESSAGE_READY = 0,
@@ -529,6 +531,9 @@ uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *
 /* The message of the topic that a unique key stands for, or none. */
 struct rk_ref rk_dedup_holder(const struct rk_machine *machine,
                               const struct rk_topic *topic, struct rk_key key);
+/* The same, but none if the key only stands for a window. */
+struct rk_ref rk_dedup_held_by(const struct rk_machine *machine,
+                               const struct rk_topic *topic, struct rk_key key);
 /* rk_dedup_find for the `unique_key` and `tenant` of a request. `topic` may be NULL. */
 uint64_t rk_dedup_find_requested(const struct rk_machine *machine,
                                  const struct rk_topic *topic,
@@ -614,13 +619,23 @@ RK_MUST_CHECK enum rk_status rk_outbox_send(struct rk_machine *machine,
                                             const struct rk_message_in *message,
                                             const void *data_blob);
 
-/* --- queues_deliver.c: hand-out and what becomes of it */
+/* --- queues_consume.c */
 
 enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- queues_deliver.c: what becomes of a delivery */
+
+/* Ends the delivery of a touched message as a failure. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_time_out(struct rk_machine *machine,
+                                                 struct rk_apply *apply,
+                                                 struct rk_message *message);
 enum rk_status rk_queue_ack(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_nack(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_extend(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_return(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_queue_wait_for(struct rk_machine *machine, struct rk_apply *apply);
+/* RK_OP_WAKE */
+enum rk_status rk_queue_wake(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_progress(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *apply);
 /* Removes one message as queue.delete does. RK_ENOMEM. */

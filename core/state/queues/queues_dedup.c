@@ -108,14 +108,29 @@ static struct found find_unscoped(const struct rk_machine *machine,
                : (struct found){0};
 }
 
-uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
-                       bool is_unique, struct rk_key key, uint64_t now)
+static struct found find_either(const struct rk_machine *machine,
+                                const struct rk_topic *topic, bool is_unique,
+                                struct rk_key key, uint64_t now)
 {
     struct forms forms;
     forms_init(&forms, machine, topic, is_unique, key);
-    uint64_t number = find(machine, topic, forms.current, now).number;
-    return number != 0 ? number
-                       : find_unscoped(machine, topic, &forms, key.tenant, now).number;
+    const struct found found = find(machine, topic, forms.current, now);
+    return found.number != 0 ? found
+                             : find_unscoped(machine, topic, &forms, key.tenant, now);
+}
+
+uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                       bool is_unique, struct rk_key key, uint64_t now)
+{
+    return find_either(machine, topic, is_unique, key, now).number;
+}
+
+struct rk_ref rk_dedup_held_by(const struct rk_machine *machine,
+                               const struct rk_topic *topic, struct rk_key key)
+{
+    const struct rk_ref ref =
+        find_either(machine, topic, true, key, machine->time_ms).holder;
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic ? ref : (struct rk_ref){0};
 }
 
 struct rk_ref rk_dedup_holder(const struct rk_machine *machine,

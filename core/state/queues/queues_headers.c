@@ -104,7 +104,7 @@ static bool next_header(struct rk_header *out, struct cursor *cursor)
 enum rk_status rk_message_headers(struct rk_headers *out, const struct rk_message *message,
                                   struct rk_arena *arena)
 {
-    enum { OVERRIDES_MAX = 2 }; /* RK_HEADER_REASON and RK_HEADER_LETTER */
+    enum { OVERRIDES_MAX = 3 }; /* RK_HEADER_REASON, _LETTER and _WAITING */
     *out = (struct rk_headers){NULL, 0};
     if (message->headers_size == 0 && message->overrides == NULL) return RK_OK;
     struct cursor cursor = cursor_of(message);

@@ -389,6 +389,11 @@ enum rk_status rk_message_make_ready(struct rk_machine *machine, struct rk_apply
     rk_message_time_expiry(machine, message);
     if (message->requeue_order == RK_ORDER_SNOOZED)
         message->requeue_order = ++message->topic->order;
+    if (message->requeue_order == RK_ORDER_WAITING) {
+        message->requeue_order = message->order;
+        enum rk_status status = rk_tenant_refund(machine, tenant_of(message));
+        if (status != RK_OK) return status;
+    }
     return rk_message_move(apply, message, RK_MESSAGE_READY);
 }
 

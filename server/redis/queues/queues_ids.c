@@ -150,7 +150,12 @@ static void settle(struct rk_ask *call)
     rk_args_number(&args, RK_SETTLE_FOLLOW_UPS, follow_ups);
     if (request->op == RK_OP_QUEUE_EXTEND)
         rk_args_number(&args, RK_SETTLE_VISIBILITY_MS, request->visibility_ms);
-    rk_args_set(&args, RK_SETTLE_REASON, request->reason);
+    uint8_t key[RK_JOBSET_KEY_MAX];
+    if (request->op == RK_OP_QUEUE_WAIT_FOR)
+        rk_args_copy(&args, RK_SETTLE_REASON,
+                     rk_jobset_key(key, request->to, request->jobset));
+    else
+        rk_args_set(&args, RK_SETTLE_REASON, request->reason);
     rk_args_value(&args, RK_SETTLE_VALUE, request->value, text);
     if (request->results.count != 0) set_results(&args, call, text);
     for (uint32_t i = 0; i < follow_ups; i++) {

@@ -2,6 +2,8 @@
  * number is in the ID. */
 #include "redis/queues/queues_internal.h"
 
+#include "api/contracts/waiting.h"
+
 enum { FINISHED_PAGE_SIZE = 4 << 20 }; /* a page ends after this many bytes of records */
 
 static void job_read(const struct redisReply *reply, struct rk_job_out *out)
@@ -17,6 +19,7 @@ static void job_read(const struct redisReply *reply, struct rk_job_out *out)
         .taken_at = rk_answer_number(reply, RK_JOB_OUT_TAKEN),
         .ended_at = rk_answer_number(reply, RK_JOB_OUT_ENDED),
         .tenant = rk_answer_text(reply->element[RK_JOB_OUT_TENANT]),
+        .replaced_by = rk_answer_text(reply->element[RK_JOB_OUT_REPLACED_BY]),
         .progress = rk_answer_value(reply->element[RK_JOB_OUT_PROGRESS]),
         .result = rk_answer_value(reply->element[RK_JOB_OUT_RESULT]),
     };
@@ -54,11 +57,16 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
     enum rk_status status = reply->elements >= RK_JOB_OUT_END
                                 ? tries_read(call->store, reply, &out)
                                 : RK_EPROTO;
+    if (status == RK_OK) {
+        job_read(reply, &job);
+        status = rk_waiting_show(&job.waiting_for,
+                                 rk_answer_text_at(reply, RK_JOB_OUT_WAITING_FOR),
+                                 &call->store->replies);
+    }
     if (status != RK_OK) {
         rk_ask_unreadable(call, status);
         return;
     }
-    job_read(reply, &job);
     /* Whoever may ask about some topics only has to name one, and hears of no other. */
     if (asked.size != 0 &&
         !rk_slice_is_equal(rk_topic_base(job.topic), rk_topic_base(asked))) {

@@ -160,7 +160,7 @@ enum rk_status rk_message_read(const struct rk_ask *call, const struct redisRepl
     enum rk_status status =
         rk_body_decode(&out->message, &out->headers, rk_answer_text_at(line, RK_LINE_BODY),
                        &store->replies);
-    if (status == RK_OK) rk_line_reveal(out, is_delivery);
+    if (status == RK_OK) status = rk_line_reveal(out, is_delivery, &store->replies);
     if (status == RK_OK) status = rk_delivery_id_parse(&id, out->message_id);
     if (status != RK_OK || !is_delivery) return status;
     id.attempt = (uint32_t)rk_answer_number(line, RK_LINE_ATTEMPT);

@@ -83,6 +83,20 @@ static bool allows_destinations(const struct rk_access *access, const struct rk_
            refuse_memory(reply, request->op);
 }
 
+/* queue.wait_for reads and retains its job sets. */
+static bool allows_sets(const struct rk_who *who, const struct rk_request *request,
+                        struct rk_reply *reply)
+{
+    if (request->op != RK_OP_QUEUE_WAIT_FOR) return true;
+    for (uint32_t i = 0; i <= request->other_topics.count; i++) {
+        struct rk_slice topic = i == 0 ? request->to : request->other_topics.items[i - 1];
+        if (rk_rights_cover_topic(&who->rights, RK_OP_JOBSET_INFO, topic)) continue;
+        say_missing(reply, request->op, who, RK_OP_JOBSET_INFO, topic);
+        return false;
+    }
+    return true;
+}
+
 /* Without `to`, a redrive writes to every topic whose dead_topic is the request's topic.
  * The engine also checks each message, because it may come from a former source. */
 static bool allows_sources(const struct rk_access *access, const struct rk_who *who,
@@ -127,7 +141,8 @@ bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
     }
     return (has_all || (allows_names(access, call, request, reply) &&
                         allows_sources(access, who, request, reply))) &&
-           allows_destinations(access, who, request, reply);
+           allows_destinations(access, who, request, reply) &&
+           allows_sets(who, request, reply);
 }
 
 bool rk_access_allows_right(const struct rk_login *login, uint32_t right,

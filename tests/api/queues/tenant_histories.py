@@ -16,6 +16,7 @@ ADDRESSES = ("tenant", "id", "ids", "name")
 LEFT_OUT = {
     "after", "limit", "wait_ms", "after_revision", "deliver_at", "cron", "timezone",  # page or wait
     "fence", "fence_name", "to",  # concern whole topics
+    "other_topics", "other_jobsets",  # only delay an eviction
     "client", "seq", "first_unanswered", "deadline_ms", "position", "forward",  # belong to any call
     "messages", "results", "json_values", "v",  # are other forms of a field
     "added", "digest", "incarnation", "origin", "jobset_offset",  # resume a submit
@@ -25,7 +26,8 @@ LEFT_OUT = {
 UNSTABLE = {"after", "examined", "revision", "incarnation", "origin", "idle_ms", "bytes",
             "consumer", "position"}
 WEIGHTS = {"queue.publish": 12, "take": 5, "queue.ack": 5, "queue.nack": 3, "queue.job": 3,
-           "queue.resume": 3, "queue.peek": 2, "jobset.open": 2, "schedule.set": 2}
+           "queue.resume": 3, "queue.peek": 2, "jobset.open": 2, "queue.wait_for": 3,
+           "schedule.set": 2}
 
 
 def operations(node):
@@ -69,6 +71,8 @@ class Actor:
         self.rpc, self.topic, self.tenant, self.schemas = rpc, topic, tenant, schemas
         self.random = random.Random(seed)
         self.messages, self.deliveries = [], []  # IDs, oldest first
+        self.message_ids = {}  # by delivery ID
+        self.sleepers = set()  # the messages that the node must wake
         self.labels = {}  # for IDs, which differ between topics
         self.outcomes, self.succeeded = [], set()
 
@@ -102,6 +106,7 @@ class Actor:
             "topic": lambda: self.topic, "tenant": lambda: self.tenant,
             "id": lambda: self.recent(ids), "ids": lambda: [self.recent(ids)],
             "name": lambda: self.own_name("name"), "jobset": lambda: self.own_name("name"),
+            "to": lambda: self.topic,  # only where it is required
             "group": lambda: self.own_name("group"), "owner": lambda: self.tenant,
             "unique": self.unique, "unique_key": self.key, "publish_id": self.key,
             "search": self.key, "data": self.data, "value": self.data, "reason": self.data,
@@ -131,8 +136,8 @@ class Actor:
                    and self.random.random() < (0.6 if field == "unique" else 0.2)}
         if "rate_max" in chosen:
             chosen.add("rate_period_ms")  # The default period would end during the test.
-        if operation == "queue.nack" and "dead" not in chosen:
-            chosen.add("delay_ms")  # So would the topic's backoff.
+        if operation in ("queue.nack", "queue.wait_for") and "dead" not in chosen:
+            chosen.add("delay_ms")  # So would the default delay.
         return {field: values[field]() if field in values else self.random.choice(choices_of(kind))
                 for field, kind in kinds.items() if field in chosen}
 
@@ -150,6 +155,8 @@ class Actor:
             self.succeeded.add(operation)
         except RpcError as error:
             response = {"error": [error.problem["code"], error.problem.get("field")]}
+        if operation == "queue.wait_for" and "error" not in response:
+            self.sleepers.add(self.message_ids[fields["id"]])
         if operation == "queue.tenants":
             response.pop("count", None)  # of all tenants
         if operation in ("queue.publish", "schedule.run") and "id" in response:
@@ -167,6 +174,7 @@ class Actor:
         for actor in filter(None, [self, neighbor]):
             own = [job for job in taken if job.get("tenant") == actor.tenant]
             actor.deliveries += [job["id"] for job in own]
+            actor.message_ids |= {job["id"]: job["message_id"] for job in own}
             actor.messages += [job["message_id"] for job in own]
             actor.outcomes.append(("take", {}, actor.stable(own)))
 
@@ -176,7 +184,7 @@ class Actor:
                     if name not in UNSTABLE and not name.endswith(("_at", "-at", "-time"))}
         if isinstance(value, list):
             return [self.stable(inner, key) for inner in value]
-        if key in ("id", "ids", "message_id"):
+        if key in ("id", "ids", "message_id", "replaced_by"):
             return self.labels.setdefault(value, len(self.labels))
         return value.replace(self.topic, "TOPIC") if isinstance(value, str) else value
 
@@ -192,7 +200,13 @@ class Actor:
         """Waits for the work that a request leaves to the node."""
         def is_settled():
             sets = self.sets()
-            members = [job.get("jobset") for job in self.jobs()] if sets else []
+            jobs = self.jobs() if sets else []
+            members = [job.get("jobset") for job in jobs]
+            ended = {one["name"] for one in sets if "ended_at" in one}
+            self.sleepers &= {job["message_id"] for job in jobs if job["state"] == "delayed"}
+            if any(job["message_id"] in self.sleepers and job["waiting_for"]["name"] in ended
+                   for job in jobs):
+                return False
             return all(one["pending"] == members.count(one["name"])
                        and not (one["pending"] and one["state"] == "cancelled")
                        and (one["pending"] or one["state"] != "running") for one in sets) \

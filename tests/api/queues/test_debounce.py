@@ -57,7 +57,7 @@ def test_a_late_ack_does_not_delete_replaced_data(topic):
     [late] = topic.consume(visibility_ms=100)
     wait_until(lambda: topic.call("info")["in_flight"] == 0)
     assert debounce(topic, "new")["replaced"]
-    with pytest.raises(RpcError, match="stale_delivery"):
+    with pytest.raises(RpcError, match="gone"):
         topic.call("ack", id=late["id"])
     assert [(job["message"], job["attempt"]) for job in topic.consume()] == [("new", 1)]
 
@@ -86,7 +86,48 @@ def test_a_redriven_job_yields_to_its_successor(topic):
     assert topic.drain() == ["new"]
 
 
-@pytest.mark.parametrize("holder", [{"tenant": "other", "unique": KEY}, {"unique": {"key": "doc"}}])
+@pytest.mark.parametrize("settle, fields", [
+    ("nack", {"delay_ms": LONG_MS}), ("return", {"snooze": True}), ("nack", {"dead": True})])
+def test_a_delivered_job_ends_in_favor_of_a_new_one(topic, settle, fields):
+    topic.call("configure", keep_ms=LONG_MS)
+    first = debounce(topic, "old")["id"]
+    topic.call(settle, id=topic.consume()[0]["id"], **fields)
+    second = debounce(topic, "new")["id"]
+    status = topic.call("job", id=first)
+    assert (status["state"], status["replaced_by"]) == ("removed", second) and second != first
+    topic.call("redrive")
+    assert topic.drain() == ["new"]
+
+
+def test_a_waiting_holder_without_replace_ends(topic):
+    topic.call("configure", keep_ms=LONG_MS)
+    first = topic.call("publish", data="at 10", unique={"key": "doc"}, delay_ms=LONG_MS)["id"]
+    second = debounce(topic, "at 11")
+    assert second["replaced"] and topic.call("job", id=first)["replaced_by"] == second["id"]
+    assert bodies_of(topic.call("peek")["messages"]) == ["at 11"]
+
+
+@pytest.mark.parametrize("obstacle", ["in_flight", "group", "jobset"])
+def test_any_other_holder_without_replace_fails_the_publish(topic, obstacle):
+    if obstacle == "jobset":
+        topic.rpc.call("jobset.open", topic=topic.name, name="name")
+    fields = {} if obstacle == "in_flight" else {obstacle: "name"}
+    topic.call("publish", data="theirs", unique={"key": "doc", "scope": "acked"}, **fields)
+    if obstacle == "in_flight":
+        topic.consume()
+    with pytest.raises(RpcError, match='exists.*"doc" was published without replace'):
+        topic.call("publish", messages=[{"data": "other"}, {"data": "mine", "unique": KEY}])
+    assert bodies_of(topic.call("peek")["messages"]) == ["theirs"]
+
+
+def test_a_batch_cannot_replace_its_own_grouped_message(topic):
+    with pytest.raises(RpcError, match="item 1 cannot replace item 0"):
+        topic.call("publish", messages=[{"data": 0, "unique": {"key": "doc"}, "group": "g"},
+                                        {"data": 1, "unique": KEY}])
+
+
+@pytest.mark.parametrize("holder", [{"tenant": "other", "unique": KEY},
+                                    {"unique": {"key": "doc", "scope": "window"}}])
 def test_another_holder_stays_and_loses_the_key(topic, holder):
     topic.call("publish", data="theirs", **holder)
     mine = debounce(topic, "mine")

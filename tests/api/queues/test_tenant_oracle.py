@@ -29,6 +29,8 @@ class Experiment:
         if self.rpc:
             self.rpc.close()
         self.rpc = self.alone.rpc = self.beside.rpc = self.other.rpc = node.connect()
+        for actor in self.alone, self.beside, self.other:
+            actor.sleepers.clear()
 
     def run(self, may_take=True):
         for _ in range(STEPS):

@@ -291,6 +291,11 @@ static void from_table(struct workload *workload)
     struct rk_request request;
     if (shape->json == NULL) {
         workload_broker_request(&request, workload, shape->op);
+        struct rk_slice id = rk_slice_of_string(pool_pick(workload, &workload->deliveries));
+        if (shape->op == RK_OP_WAKE) {
+            request.ids = (struct rk_strings){&id, 1};
+            request.is_bulk = true;
+        }
         ask(workload, &request);
         return;
     }

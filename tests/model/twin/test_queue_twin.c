@@ -190,10 +190,22 @@ static void do_settle(struct dice *dice)
     struct rk_header headers[2];
     struct rk_request request;
     rk_request_init(&request, ops[pick(dice, 8)]);
+    if ((dice->features & DEBOUNCE) != 0 && once_in(dice, 3))
+        rk_request_init(&request, once_in(dice, 3) ? RK_OP_WAKE : RK_OP_QUEUE_WAIT_FOR);
     /* The lines of one call are of one topic: those of several are several calls on Redis.
      */
     request.is_bulk = once_in(dice, 3);
-    if (request.op == RK_OP_QUEUE_RETURN) request.is_bulk = true;
+    if (request.op == RK_OP_QUEUE_RETURN || request.op == RK_OP_WAKE)
+        request.is_bulk = true;
+    if (request.op == RK_OP_QUEUE_WAIT_FOR) {
+        request.is_bulk = false;
+        request.to = any_topic(dice);
+        request.jobset = any_name(dice);
+        request.delay_ms = 1 + pick(dice, 3000);
+        RK_SET(&request, TO);
+        RK_SET(&request, JOBSET);
+        RK_SET(&request, DELAY_MS);
+    }
     uint32_t known = dice->id_count < IDS_MAX ? dice->id_count : IDS_MAX;
     uint32_t near = known < 12 || once_in(dice, 4) ? known : 12;
     ids[0] =

@@ -1367,9 +1367,11 @@ export interface Unique {
    */
   scope?: "queued" | "acked" | "window" | undefined;
   /**
-   * Debounce. A waiting job with this key keeps its ID and its place, takes the new data and
-   * options, and starts its attempts again. If the job is in flight, a new job takes the key and
-   * waits for it. Not allowed with `group` or in a job set.
+   * Debounce. A job with this key that was never delivered keeps its ID and its place, and takes
+   * the new data and options. Otherwise a new job takes the key. It waits while the earlier one is
+   * in flight or waits for a job set, and else removes it. It also deletes the key's letter in
+   * `<topic>/dead`. Fails with `exists` if the holder was published without `replace` and cannot be
+   * removed. Not allowed with `group` or in a job set.
    */
   replace?: boolean | undefined;
   /**
@@ -3101,6 +3103,12 @@ export interface QueueJobResponse {
   result?: unknown;
   /** The job's tenant, if it has one. */
   tenant?: string;
+  /** If a job with `unique.replace` has removed this one: its message ID. */
+  replaced_by?: string;
+  /**
+   * The `topic` and `name` of the set of its last `queue.wait_for`, until the job fails or ends.
+   */
+  waiting_for?: Record<string, string>;
   /** An opaque string that changes with `state`, `attempts` and `progress`. */
   revision?: string;
   /** The last 8 failed deliveries. Absent if none are recorded. */
@@ -3371,6 +3379,8 @@ export interface QueuePeekMessage {
    * the scope `window`.
    */
   unique_key?: string;
+  /** As in `queue.job`. */
+  waiting_for?: Record<string, string>;
 }
 
 /**
@@ -3603,7 +3613,10 @@ export interface QueuePublishResponse {
    * `unique`. Otherwise absent.
    */
   duplicate?: boolean;
-  /** With `unique.replace` and `data`: true if a waiting job took the data. Otherwise absent. */
+  /**
+   * With `unique.replace` and `data`: true if a waiting job took the data, or was removed.
+   * Otherwise absent.
+   */
   replaced?: boolean;
   /** With `messages`, and `report_duplicates` or `unique.replace`: one result per message. */
   results?: QueuePublishResult[];
@@ -3619,7 +3632,7 @@ export interface QueuePublishResult {
   id: string;
   /** Whether the message was a duplicate. */
   duplicate: boolean;
-  /** True if a waiting job took the data. Otherwise absent. */
+  /** True if a waiting job took the data, or was removed. Otherwise absent. */
   replaced?: boolean;
 }
 
@@ -4110,6 +4123,45 @@ export interface QueueUnsubscribeResponse {
   ok: boolean;
   /** True if the subscription existed. */
   deleted: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
+ * The request of `queue.wait_for`.
+ *
+ * Requeues a delivery without using an attempt, and makes it ready when the set has ended. The job
+ * keeps its place, and its sets are retained. Fails with `deadlock` if the set cannot end before
+ * the job. It needs the permission `jobset.info` for each set. A rule that allows `queue.return`
+ * also allows this operation.
+ *
+ * Permission: `queue.wait_for`. Built-in roles: `admin`, `app`.
+ */
+export interface QueueWaitForRequest {
+  /** Delivery ID. */
+  id: string;
+  /** Fail with `invalid` unless the job belongs to this topic. */
+  topic?: string | undefined;
+  /** Topic of the job set. */
+  to: string;
+  /** Name of the job set. */
+  jobset: string;
+  /**
+   * Milliseconds after which the job is ready even if the set has not ended. This ends the wait if
+   * the node that took the request fails. Default: a quarter of the set's age, from 20 s to 5
+   * minutes.
+   */
+  delay_ms?: number | undefined;
+  /** The topic of each set in `other_jobsets`. */
+  other_topics?: readonly string[] | undefined;
+  /** The names of other sets that the job needs when it runs again. */
+  other_jobsets?: readonly string[] | undefined;
+}
+
+/** The response of `queue.wait_for`. */
+export interface QueueWaitForResponse {
+  /** Always true. */
+  ok: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
   position?: string;
 }
@@ -5121,6 +5173,7 @@ export interface Operations {
   "queue.tenants": { request: QueueTenantsRequest; response: QueueTenantsResponse };
   "queue.top": { request: QueueTopRequest; response: QueueTopResponse };
   "queue.unsubscribe": { request: QueueUnsubscribeRequest; response: QueueUnsubscribeResponse };
+  "queue.wait_for": { request: QueueWaitForRequest; response: QueueWaitForResponse };
   "queue.watch": { request: QueueWatchRequest; response: QueueWatchResponse };
   "quota.delete": { request: QuotaDeleteRequest; response: QuotaDeleteResponse };
   "quota.list": { request: QuotaListRequest; response: QuotaListResponse };
@@ -5395,6 +5448,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "queue.unsubscribe": {
     effect: "write", isWrite: true, route: "zero", routeFields: [], waits: false,
+  },
+  "queue.wait_for": {
+    effect: "write", isWrite: true, route: "id", routeFields: ["id"], waits: false,
   },
   "queue.watch": {
     effect: "read", isWrite: false, route: "id", routeFields: ["id"], waits: true,

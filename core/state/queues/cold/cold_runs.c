@@ -143,7 +143,7 @@ static bool arrays_decode(struct rk_run *run, struct rk_reader *body)
             lane->priority -= RK_LANE_REQUEUED;
             lane->requeue_order = rk_read_varint(body);
             if (lane->requeue_order == 0 || (lane->requeue_order > run->topic->order &&
-                                             lane->requeue_order != RK_ORDER_SNOOZED))
+                                             lane->requeue_order < RK_ORDER_WAITING))
                 return false;
         }
         lane->is_debounced = lane->priority >= RK_LANE_DEBOUNCED;

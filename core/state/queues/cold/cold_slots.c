@@ -238,9 +238,15 @@ enum rk_status rk_run_calendar_moved(struct rk_machine *machine, struct rk_objec
     return status;
 }
 
-static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref)
+static enum rk_status end_delay(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_ref ref)
 {
     struct rk_tenant *tenant = tenant_of(machine, rk_slot_lane(ref));
+    if (rk_slot_lane(ref)->requeue_order == RK_ORDER_WAITING) {
+        rk_slot_lane(ref)->requeue_order = rk_ref_order(ref);
+        enum rk_status status = rk_tenant_refund(machine, tenant);
+        if (status != RK_OK) return status;
+    }
     count(ref, tenant, UINT64_MAX);
     ref.run->flags[ref.slot] &= (uint8_t)~RK_SLOT_DELAYED;
     if (rk_slot_lane(ref)->requeue_order == RK_ORDER_SNOOZED)
@@ -248,6 +254,7 @@ static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct
     count(ref, tenant, 1);
     rk_job_announce(apply, ref.run->topic, rk_ref_number(ref));
     rk_slot_unblock(machine, apply, ref);
+    return RK_OK;
 }
 
 enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
@@ -271,7 +278,7 @@ enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
         if (due_at(machine, run, slot) > apply->now) continue;
         apply->cold_steps++;
         if (!rk_ref_is_expired(ref, apply->now)) {
-            end_delay(machine, apply, ref);
+            status = end_delay(machine, apply, ref);
             continue;
         }
         status = rk_topic_count_expired(machine, run->topic);

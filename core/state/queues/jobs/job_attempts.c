@@ -91,13 +91,21 @@ static enum rk_status try_add(struct rk_machine *machine, struct rk_apply *apply
     return status;
 }
 
+enum rk_status rk_job_stop_waiting(struct rk_machine *machine, struct rk_message *message)
+{
+    if (rk_message_header(message, RK_HEADER_WAITING).size == 0) return RK_OK;
+    return rk_message_set_header(machine, message,
+                                 (struct rk_header){.name = RK_HEADER_WAITING});
+}
+
 enum rk_status rk_job_failed(struct rk_machine *machine, struct rk_apply *apply,
-                             const struct rk_message *message, enum rk_try_end end)
+                             struct rk_message *message, enum rk_try_end end)
 {
     struct rk_job *job = rk_job_find(machine, message->object.id);
-    if (job == NULL || rk_job_is_transient(job)) return RK_OK;
+    enum rk_status status = rk_job_stop_waiting(machine, message);
+    if (status != RK_OK || job == NULL || rk_job_is_transient(job)) return status;
     struct rk_slice reason = end == RK_TRY_FAILED ? apply->request->reason : RK_SLICE_EMPTY;
-    enum rk_status status = rk_object_touch(machine, &job->object);
+    status = rk_object_touch(machine, &job->object);
     if (status == RK_OK) status = try_add(machine, apply, job, end, reason);
     if (status != RK_OK) return status;
     job->failures = message->failures;

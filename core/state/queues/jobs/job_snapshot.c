@@ -8,7 +8,8 @@
 #include "state/queues/relocate.h"
 #include "state/record_sizes.h"
 
-enum { STORED_PINNED = 128, STORED_TENANT = 64 }; /* added to the state in a record */
+/* Added to the state in a record. */
+enum { STORED_PINNED = 128, STORED_TENANT = 64, STORED_REPLACED = 32 };
 
 static void job_encode(const struct rk_machine *machine, const struct rk_object *object,
                        struct rk_buf *out)
@@ -17,7 +18,8 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     const struct rk_slice tenant = rk_job_text(job, RK_JOB_TENANT);
     rk_buf_varint(out, job->number);
     rk_buf_u8(out, job->state | (job->is_pinned ? STORED_PINNED : 0) |
-                       (tenant.size != 0 ? STORED_TENANT : 0));
+                       (tenant.size != 0 ? STORED_TENANT : 0) |
+                       (job->replaced_by != 0 ? STORED_REPLACED : 0));
     rk_buf_varint(out, job->keep_ms);
     rk_buf_varint(out, job->published_ms);
     rk_buf_varint(out, job->taken_ms);
@@ -29,6 +31,7 @@ static void job_encode(const struct rk_machine *machine, const struct rk_object 
     rk_record_value(machine, out, rk_job_text(job, RK_JOB_RESULT),
                     job->texts[RK_JOB_RESULT]);
     if (tenant.size != 0) rk_buf_blob(out, tenant);
+    if (job->replaced_by != 0) rk_buf_varint(out, job->replaced_by);
     if (rk_job_has_route(job)) rk_buf_blob(out, rk_job_text(job, RK_JOB_ROUTE));
     if (job->incarnation == 0 && job->released_ms == 0) return;
     rk_buf_varint(out, job->incarnation);
@@ -90,6 +93,11 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     fields.state &= (uint8_t)~STORED_TENANT;
     texts[RK_JOB_TENANT] = has_tenant ? rk_read_blob(body) : RK_SLICE_EMPTY;
     if (has_tenant && texts[RK_JOB_TENANT].size == 0) return RK_EPROTO;
+    if ((fields.state & STORED_REPLACED) != 0) { /* likewise */
+        fields.state &= (uint8_t)~STORED_REPLACED;
+        fields.replaced_by = rk_read_varint(body);
+        if (fields.replaced_by == 0) return RK_EPROTO;
+    }
     bool has_more = rk_reader_left(body) != 0; /* since machine version 13 */
     texts[RK_JOB_ROUTE] = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     if (rk_reader_left(body) != 0) { /* since machine version 17 */
@@ -125,6 +133,7 @@ static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *
     job->incarnation = fields.incarnation;
     job->ordinal = fields.ordinal;
     job->released_ms = fields.released_ms;
+    job->replaced_by = fields.replaced_by;
     if (rk_job_is_evictable(job)) machine->queues->ended_bytes += job->object.bytes;
     *out = &job->object;
     return RK_OK;

@@ -54,6 +54,7 @@ struct rk_job {
     uint64_t published_ms, taken_ms, ended_ms; /* group time; the last two may be 0 */
     uint64_t released_ms; /* by rk_job_letter_ended, or 0; it is evicted as if it had ended
                              then */
+    uint64_t replaced_by; /* the number of its successor, or 0 */
     uint32_t attempts, failures;
     uint64_t incarnation; /* with RK_JOB_ROUTE: the tie of a set's member, or 0 */
     uint32_t ordinal;
@@ -86,11 +87,13 @@ RK_MUST_CHECK enum rk_status rk_job_taken(struct rk_machine *machine,
  * itself, because a delete reads no page. */
 RK_MUST_CHECK enum rk_status
 rk_job_cancelled(struct rk_machine *machine, const struct rk_topic *topic, uint64_t number);
-/* A delivery ended without an ack. */
+/* Removes the `waiting_for` of a touched message, if it has one. */
+RK_MUST_CHECK enum rk_status rk_job_stop_waiting(struct rk_machine *machine,
+                                                 struct rk_message *message);
+/* A delivery of a touched message ended without an ack. */
 RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
                                            struct rk_apply *apply,
-                                           const struct rk_message *message,
-                                           enum rk_try_end end);
+                                           struct rk_message *message, enum rk_try_end end);
 /* The last timeout of the message no longer counts. */
 RK_MUST_CHECK enum rk_status rk_job_refunded(struct rk_machine *machine,
                                              const struct rk_message *message);

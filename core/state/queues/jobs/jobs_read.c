@@ -43,6 +43,7 @@ static enum rk_status message_fill(const struct rk_machine *machine, struct rk_r
     out->topic = rk_topic_name(message->topic);
     out->state = line.state;
     if (machine->version >= RK_COMPOSITION_VERSION) out->tenant = line.tenant;
+    out->waiting_for = line.waiting_for;
     out->attempts = message->attempt;
     out->failures = message->failures;
     out->published_at = message->published_ms;
@@ -70,6 +71,20 @@ static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_o
     out->ended_at = job->ended_ms;
     out->progress = value_of(job, RK_JOB_PROGRESS);
     out->result = value_of(job, RK_JOB_RESULT);
+}
+
+/* The ID of the message with this number in the job's slot. Empty: no memory. */
+static struct rk_slice id_text(const struct rk_machine *machine, const struct rk_job *job,
+                               uint64_t number, struct rk_arena *arena)
+{
+    char text[RK_DELIVERY_ID_SIZE];
+    const struct rk_delivery_id id = {
+        .slot = (uint16_t)rk_slot_of_topic(rk_job_text(job, RK_JOB_TOPIC)),
+        .history = machine->history,
+        .message = number,
+    };
+    size_t size = rk_delivery_id_print(text, &id);
+    return rk_arena_copy(arena, rk_slice_of(text, size));
 }
 
 static void show_calendar_times(const struct rk_machine *machine, struct rk_job_out *job,
@@ -121,6 +136,10 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     if (status == RK_OK && job != NULL) {
         job_fill(job, has_message, out);
         status = tries_show(job, arena, reply);
+    }
+    if (status == RK_OK && job != NULL && job->replaced_by != 0) {
+        out->replaced_by = id_text(machine, job, job->replaced_by, arena);
+        if (out->replaced_by.size == 0) return RK_ENOMEM;
     }
     /* Whoever may ask about some topics only has to name one, and hears of no other. */
     if (status == RK_OK && request->topic.size != 0 &&
@@ -189,20 +208,6 @@ static const struct rk_list *cursor_link(const struct rk_machine *machine,
     return &job->topic_ended;
 }
 
-/* Empty: no memory. */
-static struct rk_slice job_id_text(const struct rk_machine *machine,
-                                   const struct rk_job *job, struct rk_arena *arena)
-{
-    char text[RK_DELIVERY_ID_SIZE];
-    const struct rk_delivery_id id = {
-        .slot = (uint16_t)rk_slot_of_topic(rk_job_text(job, RK_JOB_TOPIC)),
-        .history = machine->history,
-        .message = job->number,
-    };
-    size_t size = rk_delivery_id_print(text, &id);
-    return rk_arena_copy(arena, rk_slice_of(text, size));
-}
-
 enum rk_status rk_queue_finished(struct rk_machine *machine,
                                  const struct rk_request *request, uint64_t now,
                                  struct rk_arena *arena, struct rk_reply *reply)
@@ -229,11 +234,11 @@ enum rk_status rk_queue_finished(struct rk_machine *machine,
         show_calendar_times(machine, out, reply);
         if (out->result.bytes.size > RK_FINISHED_RESULT_MAX)
             out->result = (struct rk_value){.encoding = RK_ENCODING_NONE};
-        out->id = job_id_text(machine, job, arena);
+        out->id = id_text(machine, job, job->number, arena);
         if (out->id.size == 0) return RK_ENOMEM;
     }
     if (link->prev == head) return RK_OK;
-    reply->after =
-        job_id_text(machine, RK_CONTAINER_CONST(link, struct rk_job, topic_ended), arena);
+    const struct rk_job *last = RK_CONTAINER_CONST(link, struct rk_job, topic_ended);
+    reply->after = id_text(machine, last, last->number, arena);
     return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
 }

@@ -25,6 +25,7 @@ static enum rk_status copy_of(struct rk_message_in *out, const struct rk_message
     enum rk_status status = rk_message_headers(&headers, message, arena);
     if (status != RK_OK) return status;
     (void)rk_headers_take(&headers, RK_HEADER_ATTEMPTS);
+    (void)rk_headers_take(&headers, RK_HEADER_WAITING);
     out->headers.items =
         rk_arena_calloc(arena, headers.count + ADDED_HEADERS_MAX, sizeof(*headers.items));
     if (out->headers.items == NULL) return RK_ENOMEM;
@@ -384,6 +385,7 @@ enum rk_status rk_letter_revive(struct rk_machine *machine, struct rk_apply *app
     if (status == RK_OK && has_timed_out(message))
         status = rk_message_set_header(machine, message,
                                        (struct rk_header){.name = RK_HEADER_REASON});
+    if (status == RK_OK) status = rk_job_stop_waiting(machine, message);
     if (status != RK_OK) return status;
     return rk_message_set_header(machine, message,
                                  (struct rk_header){.name = RK_HEADER_LETTER});

@@ -1,3 +1,4 @@
+/* What becomes of a delivery: the requests that settle it, and its timeout. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/containers/blob.h"
@@ -42,6 +43,10 @@ static enum rk_status delivery_check(const struct rk_message *message, uint32_t 
                                      const struct rk_request *request)
 {
     enum rk_op op = request->op;
+    if (op == RK_OP_WAKE)
+        return attempt == message->attempt && message->requeue_order == RK_ORDER_WAITING
+                   ? RK_OK
+                   : RK_ESTALE;
     bool is_stale = attempt < message->attempt || message->is_settled;
     if (is_stale && !RK_MUTANT(stale_ack)) return RK_ESTALE;
     if (attempt > message->attempt) return RK_EGONE;
@@ -150,169 +155,6 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
     return RK_OK;
 }
 
-/* --- hand-out */
-
-bool rk_message_is_exhausted(const struct rk_message *message)
-{
-    const struct rk_topic *topic = message->topic;
-    return topic->settings.deliveries_max != 0 && !topic->is_dead &&
-           message->deliveries >= topic->settings.deliveries_max;
-}
-
-static enum rk_status visibility_over(struct rk_machine *machine, struct rk_apply *apply,
-                                      struct rk_message *message);
-
-static enum rk_status hand_out(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_message *message, uint64_t visibility_ms)
-{
-    enum rk_status status = rk_object_touch(machine, &message->object);
-    if (status == RK_OK && message->topic->flow != NULL)
-        status = rk_flow_charge(machine, message);
-    if (status != RK_OK) return status;
-    if (message->unique != NULL && message->unique->scope == RK_UNIQUE_QUEUED) {
-        status = rk_dedup_release(machine, message);
-        if (status != RK_OK) return status;
-    }
-    message->attempt++;
-    message->deliveries++;
-    message->is_settled = false;
-    message->topic->delivered++;
-    if (apply->request->group_batch && message->group != NULL)
-        message->requeue_order = ++message->topic->order;
-    if (apply->request->details && message->first_delivered_ms == 0)
-        message->first_delivered_ms = apply->now;
-    rk_timer_start(machine, &message->object, apply->now, visibility_ms);
-    status = rk_job_taken(machine, apply, message);
-    if (status == RK_OK && message->topic->is_dead)
-        status = machine->queues->sets->letter_taken(machine, message);
-    if (status != RK_OK) return status;
-    return rk_message_move(apply, message, RK_MESSAGE_IN_FLIGHT);
-}
-
-static enum rk_status add_delivery(struct rk_machine *machine, struct rk_apply *apply,
-                                   const struct rk_message *message)
-{
-    struct rk_delivery_out *out = &apply->reply->messages[apply->reply->message_count++];
-    enum rk_status status = rk_message_show(machine, message, true, apply->arena, out);
-    if (apply->request->report_failures) out->failures = message->failures;
-    if (apply->request->details ||
-        (apply->request->report_failures && machine->version >= RK_CONTROLS_VERSION))
-        out->published_at = rk_calendar_timestamp(machine, message->published_ms);
-    if (!apply->request->details) return status;
-    out->first_delivered_at = rk_calendar_timestamp(machine, message->first_delivered_ms);
-    out->deliveries = message->deliveries;
-    return status;
-}
-
-/* The message that may follow this one in a batch of its group, or none. Limits, plans and
- * pauses apply to the first message of each group only, so they rule such batches out. */
-static struct rk_ref next_in_group(const struct rk_machine *machine,
-                                   const struct rk_message *message, uint64_t now)
-{
-    const struct rk_ref none = {0};
-    if (message == NULL || message->group == NULL || rk_flow_has_limits(message->topic) ||
-        rk_group_is_hidden(rk_message_group(message)))
-        return none;
-    const struct rk_ref next =
-        rk_group_next(message->topic, message->group->digest, message->order);
-    return rk_ref_exists(next) && rk_ref_state(next) == RK_MESSAGE_READY &&
-                   !rk_ref_is_expired(next, now) &&
-                   rk_tenant_control(rk_ref_tenant(machine, next)) == NULL
-               ? next
-               : none;
-}
-
-/* With a visibility timeout of 0, the very next consume must find the messages ready. Those
- * that would end wait for their timer, because the response borrows their bytes.
- */
-static enum rk_status time_out_deliveries(struct rk_machine *machine,
-                                          struct rk_apply *apply,
-                                          const struct rk_topic *topic)
-{
-    const struct rk_reply *reply = apply->reply;
-    enum rk_status status = RK_OK;
-    for (uint32_t i = 0; status == RK_OK && i < reply->message_count; i++) {
-        struct rk_message *message =
-            rk_message_in(machine, topic, reply->messages[i].id).hot;
-        if (!rk_message_is_exhausted(message) && !rk_job_is_superseded(machine, message))
-            status = visibility_over(machine, apply, message);
-    }
-    return status;
-}
-
-/* A large set removes its jobs in steps, and consumers must not get the rest meanwhile. */
-static bool is_cancelled(const struct rk_machine *machine, struct rk_ref message)
-{
-    const struct rk_job_ref job = rk_job_at(message);
-    return job.topic->jobsets.all != 0 && machine->version >= RK_SET_KEYS_VERSION &&
-           machine->queues->sets->is_cancelled(machine, &job);
-}
-
-/* Adds deliveries to the response until it has `max` or is full. */
-static enum rk_status deliver(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_topic *topic, uint64_t max, uint64_t visibility_ms)
-{
-    enum rk_status status = rk_object_touch(machine, &topic->object);
-    while (status == RK_OK && apply->reply->message_count < max) {
-        struct rk_message *message;
-        struct rk_ref next = next_in_group(machine, apply->progress.last, apply->now);
-        if (!rk_ref_exists(next)) {
-            if (rk_topic_deliverable(topic, apply->now) == 0) break;
-            next = rk_message_first_ready(topic);
-        }
-        if (rk_ref_is_expired(next, apply->now)) {
-            topic->expired++;
-            status = rk_ref_remove(machine, apply, next);
-            continue;
-        }
-        if (is_cancelled(machine, next)) {
-            if (apply->set_steps++ >= rk_machine_step(machine, RK_PURGE_SLICE)) break;
-            status = rk_ref_remove(machine, apply, next);
-            continue;
-        }
-        status = rk_ref_thaw(&message, machine, apply, next);
-        if (status != RK_OK) break;
-        apply->progress.bytes += message->data_size;
-        if (machine->version >= 6) apply->progress.cost += message->object.bytes;
-        if (apply->reply->message_count != 0 &&
-            (apply->progress.bytes > RK_CONSUME_BYTES_MAX ||
-             apply->progress.cost > RK_CONSUME_COST_MAX))
-            break;
-        status = hand_out(machine, apply, message, visibility_ms);
-        if (status == RK_OK) status = add_delivery(machine, apply, message);
-        if (apply->request->group_batch) apply->progress.last = message;
-    }
-    return status;
-}
-
-enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *apply)
-{
-    const struct rk_request *request = apply->request;
-    struct rk_reply *reply = apply->reply;
-    reply->is_bulk = RK_HAS(request, MAX);
-    struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL ||
-        (!apply->is_resumed && rk_topic_deliverable(topic, apply->now) == 0)) {
-        apply->is_forgotten = true;
-        return RK_OK;
-    }
-    uint64_t max = RK_HAS(request, MAX) ? request->max : 1;
-    if (max > RK_BATCH_MAX) max = RK_BATCH_MAX;
-    if (max > topic->message_count) max = topic->message_count;
-    uint64_t visibility_ms = RK_HAS(request, VISIBILITY_MS) ? request->visibility_ms
-                                                            : topic->settings.visibility_ms;
-    if (!apply->is_resumed)
-        reply->messages = rk_arena_calloc(apply->arena, max + 1, sizeof(*reply->messages));
-    if (reply->messages == NULL) return RK_ENOMEM;
-    enum rk_status status = deliver(machine, apply, topic, max, visibility_ms);
-    if (status == RK_PAGE_LOST)
-        status = reply->message_count != 0 ? RK_OK : rk_refuse_lost(reply);
-    if (status == RK_OK && visibility_ms == 0 && machine->version >= 9)
-        status = time_out_deliveries(machine, apply, topic);
-    apply->is_forgotten = reply->message_count == 0;
-    return status;
-}
-
 /* --- what becomes of a delivery */
 
 static uint64_t backoff_ms(const struct rk_message *message)
@@ -376,8 +218,9 @@ static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *appl
         status = rk_message_set_header(
             machine, message, (struct rk_header){RK_HEADER_REASON, apply->request->reason});
     if (status != RK_OK) return status;
-    if (rk_job_is_superseded(machine, message))
-        return rk_message_remove(machine, apply, message);
+    uint64_t successor = rk_debounce_successor(machine, message);
+    if (successor != 0)
+        return rk_debounce_end(machine, apply, (struct rk_ref){.hot = message}, successor);
     bool is_bury = apply->request->dead && !message->topic->is_dead;
     if (is_bury || rk_message_is_exhausted(message))
         return rk_letter_bury(machine, apply, message);
@@ -392,7 +235,7 @@ static enum rk_status extend_one(struct rk_machine *machine, struct rk_apply *ap
 {
     if (apply->request->visibility_ms == 0 && machine->version >= 9)
         return message->state == RK_MESSAGE_IN_FLIGHT
-                   ? visibility_over(machine, apply, message)
+                   ? rk_message_time_out(machine, apply, message)
                    : RK_OK;
     rk_timer_start(machine, &message->object, apply->now, apply->request->visibility_ms);
     return rk_message_move(apply, message, RK_MESSAGE_IN_FLIGHT);
@@ -413,23 +256,46 @@ static enum rk_status give_back(struct rk_machine *machine, struct rk_apply *app
     return requeue(machine, apply, message, delay_ms);
 }
 
+static enum rk_status snooze(struct rk_apply *apply, struct rk_message *message,
+                             uint64_t requeue_order)
+{
+    /* The position of a ready message must not change. */
+    enum rk_status status = message->state == RK_MESSAGE_READY
+                                ? rk_message_move(apply, message, RK_MESSAGE_DELAYED)
+                                : RK_OK;
+    message->requeue_order = requeue_order;
+    message->timeouts = 0;
+    return status;
+}
+
 static enum rk_status return_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_message *message)
 {
     bool may_delay = machine->version >= RK_WORKERS_VERSION;
-    if (rk_job_is_superseded(machine, message))
-        return rk_message_remove(machine, apply, message);
+    uint64_t successor = rk_debounce_successor(machine, message);
+    if (successor != 0 && rk_message_header(message, RK_HEADER_WAITING).size == 0)
+        return rk_debounce_end(machine, apply, (struct rk_ref){.hot = message}, successor);
     if (apply->request->snooze &&
         (message->state == RK_MESSAGE_IN_FLIGHT || apply->request->delay_ms != 0)) {
-        /* The position of a ready message must not change. */
-        enum rk_status status = message->state == RK_MESSAGE_READY
-                                    ? rk_message_move(apply, message, RK_MESSAGE_DELAYED)
-                                    : RK_OK;
+        enum rk_status status = snooze(apply, message, RK_ORDER_SNOOZED);
         if (status != RK_OK) return status;
-        message->requeue_order = RK_ORDER_SNOOZED;
-        message->timeouts = 0;
     }
     return give_back(machine, apply, message, may_delay ? apply->request->delay_ms : 0);
+}
+
+/* See api/contracts/waiting.h. */
+static enum rk_status wait_one(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_message *message)
+{
+    const struct rk_request *request = apply->request;
+    uint8_t key[RK_JOBSET_KEY_MAX];
+    const struct rk_header header = {RK_HEADER_WAITING,
+                                     rk_jobset_key(key, request->to, request->jobset)};
+    enum rk_status status = rk_message_set_header(machine, message, header);
+    if (status == RK_OK) status = snooze(apply, message, RK_ORDER_WAITING);
+    if (status != RK_OK) return status;
+    return give_back(machine, apply, message,
+                     request->delay_ms != 0 ? request->delay_ms : 1);
 }
 
 enum rk_status rk_message_retire(struct rk_machine *machine, struct rk_apply *apply,
@@ -472,6 +338,16 @@ enum rk_status rk_queue_return(struct rk_machine *machine, struct rk_apply *appl
     else
         apply->reply->status = RK_OK; /* only nodes asked, which do not look at it */
     return status;
+}
+
+enum rk_status rk_queue_wait_for(struct rk_machine *machine, struct rk_apply *apply)
+{
+    return settle_all(machine, apply, wait_one, &apply->reply->ok);
+}
+
+enum rk_status rk_queue_wake(struct rk_machine *machine, struct rk_apply *apply)
+{
+    return settle_all(machine, apply, rk_message_make_ready, &apply->reply->ok);
 }
 
 enum rk_status rk_ref_delete(struct rk_machine *machine, struct rk_apply *apply,
@@ -539,15 +415,16 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
 static enum rk_status after_timeout(struct rk_machine *machine, struct rk_apply *apply,
                                     struct rk_message *message)
 {
-    if (rk_job_is_superseded(machine, message))
-        return rk_message_remove(machine, apply, message);
+    uint64_t successor = rk_debounce_successor(machine, message);
+    if (successor != 0)
+        return rk_debounce_end(machine, apply, (struct rk_ref){.hot = message}, successor);
     return rk_message_is_exhausted(message)
                ? rk_letter_time_out(machine, apply, message)
                : rk_message_make_ready(machine, apply, message);
 }
 
-static enum rk_status visibility_over(struct rk_machine *machine, struct rk_apply *apply,
-                                      struct rk_message *message)
+enum rk_status rk_message_time_out(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_message *message)
 {
     count_failure(message);
     if (machine->version >= RK_WORKERS_VERSION && message->timeouts < RK_TIMEOUTS_ALONE)
@@ -568,7 +445,7 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (status != RK_OK) return status;
     if (rk_message_is_purged(message)) return rk_message_remove(machine, apply, message);
     if (message->state == RK_MESSAGE_IN_FLIGHT)
-        return visibility_over(machine, apply, message);
+        return rk_message_time_out(machine, apply, message);
     if (rk_message_is_overdue(message)) return after_timeout(machine, apply, message);
     bool is_expired = rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now);
     /* After a divergence, the entry may have been meant for a timer of another kind. */

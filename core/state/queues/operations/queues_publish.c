@@ -13,6 +13,7 @@
 struct target {
     struct rk_topic *topic;
     struct rk_source *source; /* or NULL */
+    enum rk_op op;            /* of the request */
     bool is_fanout;
     uint64_t allowed_count;          /* of new messages that a delivery may still store */
     uint32_t replaced_count;         /* of the jobs that the request has replaced */
@@ -27,10 +28,12 @@ struct load {
     uint64_t count, bytes;
 };
 
-static struct target target_of(const struct rk_machine *machine, struct rk_slice name)
+static struct target target_of(const struct rk_machine *machine,
+                               const struct rk_request *request)
 {
-    struct rk_source *source = rk_source_find(machine, name);
-    return (struct target){.topic = rk_topic_find(machine, name),
+    struct rk_source *source = rk_source_find(machine, request->topic);
+    return (struct target){.topic = rk_topic_find(machine, request->topic),
+                           .op = request->op,
                            .source = source,
                            .is_fanout = source != NULL && source->routes.count != 0,
                            .allowed_count = UINT64_MAX};
@@ -176,28 +179,47 @@ static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *a
 }
 
 /* With fan-out, each destination replaces its own job. */
-static struct rk_ref replaced_by(const struct rk_machine *machine,
-                                 const struct target *target,
-                                 const struct rk_message_in *in)
+static struct rk_debounce_plan plan_of(const struct rk_machine *machine,
+                                       const struct target *target,
+                                       const struct rk_message_in *in)
 {
-    return in->replaces && !target->is_fanout
-               ? rk_debounce_target(machine, target->topic, in)
-               : (struct rk_ref){0};
+    return rk_debounce_plan(machine, target->is_fanout ? NULL : target->topic, target->op,
+                            in);
 }
 
-/* Stores a message that is no repeat. A job that could not be thawed gives way to it. */
+static enum rk_status store_debounced(struct rk_machine *machine, struct rk_apply *apply,
+                                      struct target *target, struct rk_message_in in,
+                                      uint64_t *number)
+{
+    const struct rk_debounce_plan plan = plan_of(machine, target, &in);
+    enum rk_status status = rk_debounce_stamp(&in, machine, apply);
+    if (status != RK_OK) return status;
+    if (plan.effect == RK_HOLDER_CHANGES && plan.holder.hot != NULL) {
+        target->replaced_count++;
+        *number = plan.holder.hot->object.id;
+        return rk_debounce_replace(machine, apply, plan.holder.hot, &in);
+    }
+    /* It could not be thawed. */
+    if (plan.effect == RK_HOLDER_CHANGES)
+        status = rk_ref_remove(machine, apply, plan.holder);
+    if (status == RK_OK) status = publish_new(machine, apply, target, &in, number);
+    if (status != RK_OK || plan.effect != RK_HOLDER_ENDS) return status;
+    target->replaced_count++;
+    status = rk_job_cancelled(machine, target->topic, rk_ref_number(plan.holder));
+    return status == RK_OK ? rk_debounce_end(machine, apply, plan.holder, *number) : status;
+}
+
+/* Stores a message that is no repeat. */
 static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
                             struct target *target, const struct rk_message_in *in,
                             uint64_t *number)
 {
-    const struct rk_ref old = replaced_by(machine, target, in);
-    if (old.hot != NULL) {
-        target->replaced_count++;
-        *number = old.hot->object.id;
-        return rk_debounce_replace(machine, apply, old.hot, in);
-    }
-    enum rk_status status = old.run != NULL ? rk_ref_remove(machine, apply, old) : RK_OK;
-    return status == RK_OK ? publish_new(machine, apply, target, in, number) : status;
+    if (!in->replaces || target->is_fanout)
+        return publish_new(machine, apply, target, in, number);
+    enum rk_status status = store_debounced(machine, apply, target, *in, number);
+    return status == RK_OK
+               ? rk_debounce_end_letters(machine, apply, target->topic, in, *number)
+               : status;
 }
 
 /* One message, or the number of the one that it repeats or replaces. */
@@ -255,9 +277,11 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
             (target->keys != NULL &&
              machine->queues->sets->has_key(target->set, target->keys[in - messages])))
             continue;
-        const struct rk_ref old = replaced_by(machine, target, in);
+        const struct rk_ref old = plan_of(machine, target, in).holder;
+        uint64_t cost =
+            target->is_fanout ? rk_publish_cost(in) : rk_debounce_cost(machine, in);
         if (rk_ref_exists(old)) {
-            uint64_t before = rk_ref_cost(old), cost = rk_publish_cost(in);
+            uint64_t before = rk_ref_cost(old);
             added.bytes += cost > before ? cost - before : 0;
             continue;
         }
@@ -266,7 +290,7 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
         /* Otherwise a limit below the number of subscribers would reject every publish. */
         if (copies > 1 && count == 1 && held.count == 0) copies = 1;
         added.count += copies;
-        added.bytes += copies * rk_publish_cost(in);
+        added.bytes += copies * cost;
     }
     if (added.bytes == 0) return true;
     if (settings->messages_max != 0 && added.count != 0 &&
@@ -297,8 +321,9 @@ static enum rk_status thaw_needed(struct rk_machine *machine, struct rk_apply *a
         return RK_OK;
     for (uint32_t *at = &apply->progress.at; *at < *count; ++*at) {
         const struct rk_message_in *in = &apply->request->messages[*at];
-        const struct rk_ref ref = in->replaces ? replaced_by(machine, target, in)
-                                               : rk_letter_recalled(machine, topic, in);
+        struct rk_ref ref = rk_letter_recalled(machine, topic, in);
+        if (!rk_ref_exists(ref) && !target->is_fanout)
+            ref = rk_debounce_needed(machine, topic, target->op, in);
         struct rk_message *message;
         if (ref.run == NULL) continue;
         if (apply->thawed_bytes >=
@@ -351,6 +376,24 @@ static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *a
     return RK_OK;
 }
 
+/* Whether a publish can be stored whole. If not, it is rejected. */
+static bool admits(const struct rk_machine *machine, struct rk_apply *apply,
+                   const struct target *target)
+{
+    const struct rk_request *request = apply->request;
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        const struct rk_message_in *in = &request->messages[i];
+        if (!in->replaces || plan_of(machine, target, in).effect != RK_HOLDER_CONFLICTS ||
+            repeated(machine, target, in, apply->now) != 0)
+            continue;
+        (void)rk_refuse(apply->reply, RK_ERROR(NOT_REPLACEABLE), (int)in->unique_key.size,
+                        (const char *)in->unique_key.data);
+        return false;
+    }
+    return has_room(machine, target, request->messages, request->message_count,
+                    apply->reply);
+}
+
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -366,7 +409,7 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
         if (set == NULL) return RK_OK;
     }
 
-    struct target target = target_of(machine, request->topic);
+    struct target target = target_of(machine, request);
     target.set = set;
     if (set != NULL && request->jobset_keys.count != 0)
         target.keys = request->jobset_keys.items;
@@ -380,11 +423,13 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
         rk_fanout_batch_count(target.source, request) < request->message_count)
         return rk_refuse(apply->reply, RK_ERROR(FANOUT_SIZE),
                          (unsigned long long)target.source->routes.count);
-    if (!apply->is_resumed && !has_room(machine, &target, request->messages,
-                                        request->message_count, apply->reply))
-        return RK_OK;
+    if (!apply->is_resumed && !admits(machine, apply, &target)) return RK_OK;
     uint32_t thawed_count = request->message_count;
     status = thaw_needed(machine, apply, &target, &thawed_count);
+    /* A thawed holder can turn out to be busy. */
+    if (status == RK_OK && apply->thawed_bytes != 0 &&
+        machine->version >= RK_COMPOSITION_VERSION && !admits(machine, apply, &target))
+        return RK_OK;
     if (status == RK_OK) status = publish_all(machine, apply, &target);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_TOPIC, request->topic, RK_SLICE_EMPTY);
@@ -512,7 +557,7 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
 {
     const struct rk_request *request = apply->request;
     if (request->topic.size == 0) return rk_topic_refuse_unknown(apply->reply);
-    struct target target = target_of(machine, request->topic);
+    struct target target = target_of(machine, request);
     /* Outboxes do not count here, or a topic could never receive its own entries. */
     if (!target.is_fanout) target.source = NULL;
     if (RK_HAS(request, OBJECTS_MAX)) target.allowed_count = request->objects_max;

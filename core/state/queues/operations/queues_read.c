@@ -73,8 +73,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
                           : out->message_id;
     if (out->id.size == 0 || out->message_id.size == 0) return RK_ENOMEM;
     enum rk_status status = rk_message_headers(&out->headers, message, arena);
-    rk_line_reveal(out, is_delivery);
-    return status;
+    return status == RK_OK ? rk_line_reveal(out, is_delivery, arena) : status;
 }
 
 enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply)

@@ -166,6 +166,33 @@ static struct rk_slice destination_of(const struct redrive *redrive,
     return rk_topic_base(request->topic);
 }
 
+/* RK_EBUSY: the entry has thawed enough. */
+static enum rk_status thaw(struct rk_message **out, const struct redrive *redrive,
+                           struct rk_ref ref)
+{
+    if (!rk_ref_may_thaw(redrive->apply, ref) ||
+        (redrive->machine->version >= RK_RESOURCES_VERSION && ref.hot == NULL &&
+         redrive->apply->thawed_bytes >= RK_REDRIVE_BYTES_MAX)) {
+        redrive->apply->reply->more = true;
+        return RK_EBUSY;
+    }
+    return rk_ref_thaw(out, redrive->machine, redrive->apply, ref);
+}
+
+/* The first message of an entry must move even if it has used up the limit on thawing. */
+static enum rk_status thaw_rival(const struct redrive *redrive,
+                                 const struct rk_message *letter, const struct rk_topic *to)
+{
+    struct rk_message *rival;
+    const struct rk_ref ref = rk_debounce_rival(
+        redrive->machine, to, rk_message_group(letter), rk_message_tenant(letter));
+    if (ref.run == NULL) return RK_OK;
+    enum rk_status status = redrive->apply->reply->count == 0
+                                ? rk_ref_thaw(&rival, redrive->machine, redrive->apply, ref)
+                                : thaw(&rival, redrive, ref);
+    return status == RK_PAGE_LOST ? RK_OK : status;
+}
+
 /* Moves and counts a message, unless it is in flight. RK_EBUSY: its destination is full.
  * RK_EDENIED: the caller may not write there. */
 static enum rk_status move(const struct redrive *redrive, struct rk_message *message)
@@ -178,6 +205,8 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
     if (!has_arrived(redrive, message) && is_direct(redrive, name)) {
         struct rk_topic *to = rk_topic_find(machine, name);
         if (to != NULL && is_full(to, cost_after(redrive, message))) return RK_EBUSY;
+        status = thaw_rival(redrive, message, to);
+        if (status != RK_OK) return status;
         status = to == NULL ? rk_topic_enter(machine, name, 0, &to)
                             : rk_object_touch(machine, &to->object);
         if (status == RK_OK) status = revive(redrive, message, to);
@@ -187,19 +216,6 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
     }
     redrive->apply->reply->count++;
     return status;
-}
-
-/* RK_EBUSY: the entry has thawed enough. */
-static enum rk_status thaw(struct rk_message **out, const struct redrive *redrive,
-                           struct rk_ref ref)
-{
-    if (!rk_ref_may_thaw(redrive->apply, ref) ||
-        (redrive->machine->version >= RK_RESOURCES_VERSION && ref.hot == NULL &&
-         redrive->apply->thawed_bytes >= RK_REDRIVE_BYTES_MAX)) {
-        redrive->apply->reply->more = true;
-        return RK_EBUSY;
-    }
-    return rk_ref_thaw(out, redrive->machine, redrive->apply, ref);
 }
 
 /* Moves the messages after progress.order and up to end_order. */

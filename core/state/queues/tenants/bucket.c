@@ -86,6 +86,13 @@ void rk_bucket_take(struct rk_bucket *bucket, struct rk_rate rate, uint64_t now,
         .fill_ms = rate.period_ms != 0 ? (uint32_t)divided_up(used, rate.max) : 0};
 }
 
+void rk_bucket_refund(struct rk_bucket *bucket)
+{
+    bucket->used -= min(bucket->used, rk_period_ms(bucket->period_ms));
+    if (bucket->count != 0) bucket->count--;
+    if (bucket->count == 0) bucket->age_ms = 0;
+}
+
 uint64_t rk_bucket_wake_at(const struct rk_bucket *bucket, struct rk_rate rate,
                            uint64_t now)
 {

@@ -44,6 +44,8 @@ static inline void rk_bucket_count(struct rk_bucket *bucket)
 {
     bucket->count++;
 }
+/* Takes back one delivery. The result does not depend on when this is called. */
+void rk_bucket_refund(struct rk_bucket *bucket);
 bool rk_bucket_is_full(const struct rk_bucket *bucket, struct rk_rate rate, uint64_t now);
 
 /* When to look again at a bucket that is empty at `now`. 0: it is not, or has no limit. */

@@ -236,6 +236,17 @@ enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_messag
     return RK_OK;
 }
 
+enum rk_status rk_tenant_refund(struct rk_machine *machine, struct rk_tenant *tenant)
+{
+    if (tenant == NULL || rk_tenant_limits(tenant).rate.max == 0) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &tenant->object);
+    if (status != RK_OK) return status;
+    rk_bucket_refund(&tenant->bucket);
+    throttle(machine, tenant, rk_tenant_limits(tenant).rate);
+    rk_tenant_schedule(tenant);
+    return RK_OK;
+}
+
 enum rk_status rk_flow_due(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_object *object)
 {

@@ -116,6 +116,9 @@ struct rk_ref rk_flow_next(const struct rk_flow *flow);
  * before the message is moved in flight. */
 RK_MUST_CHECK enum rk_status rk_flow_charge(struct rk_machine *machine,
                                             const struct rk_message *message);
+/* Gives a tenant, which may be NULL, one delivery of its rate back. */
+RK_MUST_CHECK enum rk_status rk_tenant_refund(struct rk_machine *machine,
+                                              struct rk_tenant *tenant);
 /* Whether the limits on messages in flight allow this one in addition. */
 bool rk_flow_admits(const struct rk_message *message);
 /* The name of the limit of its own that stops the tenant's deliveries, or NULL. */

@@ -94,6 +94,7 @@ function import.message(topic)
     m.timeouts = ARGV[RK_SAVED_TIMEOUTS] ~= '0' and tonumber(ARGV[RK_SAVED_TIMEOUTS]) or nil
     if m.state == 'D' then
         timer_set(topic, m, ARGV[RK_SAVED_DUE_AT] + 0)
+        m.requeue_order = header_of(ARGV[RK_SAVED_BODY], WAITING) and WAITS
     elseif m.expires_at ~= 0 then
         timer_set(topic, m, m.expires_at)
     end

@@ -123,7 +123,7 @@ local function refill(stored)
     return answer_of(topic.paused == 0 and topic.poppable or 0, RK_TAKEN_AGAIN, unpack(out))
 end
 
--- core/state/queues/operations/queues_deliver.c has the same function.
+-- core/state/queues/operations/queues_consume.c has the same function.
 local function next_in_group(topic, m)
     if m.group == '' or is_hidden(m.group) or topic.tenants and topic.tenants.has_limits(topic) then
         return nil

@@ -13,6 +13,7 @@ local function inputs_read(topic)
     local inputs = {}
     for at = RK_ENTER_END, #ARGV - 1, RK_ORIGIN_END do
         local input = message_in(at)
+        if input.debounce then debounce_prepare(topic, input) end
         input.mark = mark_keys[#inputs + 1]
         input.seq = ARGV[at + RK_ORIGIN_SEQ] + 0
         input.is_own = ARGV[at + RK_ORIGIN_SOURCE] == ARGV[RK_MADE_NAME]

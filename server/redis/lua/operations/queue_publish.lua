@@ -16,7 +16,15 @@ local function publish(topic)
             text(highest), highest)
     end
     local inputs = {}
-    for at = RK_ENTER_END, #ARGV - 1, RK_MSG_END do inputs[#inputs + 1] = message_in(at) end
+    for at = RK_ENTER_END, #ARGV - 1, RK_MSG_END do
+        local input = message_in(at)
+        if input.debounce then debounce_prepare(topic, input) end
+        if input.replaces and select(2, replaced_by(topic, input)) and not repeated(topic, input) then
+            return refuse(RK_EEXIST, 'unique',
+                'the holder of the key ' .. input.unique .. ' cannot be replaced')
+        end
+        inputs[#inputs + 1] = input
+    end
     local refusal, joined
     if ARGV[RK_ENTER_JOBSET] ~= '' then refusal, joined = joining().publish(topic, inputs) end
     if refusal then return refusal end

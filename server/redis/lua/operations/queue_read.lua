@@ -242,7 +242,8 @@ local function job_now(home, topic, m, job)
     if m.attempt ~= job.attempts then job.consumer, job.taken = '', 0 end
     job.topic, job.state, job.tenant = topic.name, states[m.state], m.tenant or ''
     job.attempts, job.failures, job.published = m.attempt, m.failures, published_ms(home, m)
-    job.reason = header_of(body_load(topic, m), REASON) or ''
+    local body = body_load(topic, m)
+    job.reason, job.waiting_for = header_of(body, REASON) or '', header_of(body, WAITING)
 end
 
 -- Has the endings in this topic announced, or with the level '2' all changes, until well after the
@@ -279,7 +280,8 @@ local function job_show(home, id, key)
         [RK_JOB_OUT_CONSUMER] = job.consumer, [RK_JOB_OUT_TAKEN] = job.taken,
         [RK_JOB_OUT_ENDED] = job.ended, [RK_JOB_OUT_PROGRESS] = job.progress,
         [RK_JOB_OUT_RESULT] = job.result, [RK_JOB_OUT_ID] = key ~= '' and id or '',
-        [RK_JOB_OUT_TENANT] = job.tenant,
+        [RK_JOB_OUT_TENANT] = job.tenant, [RK_JOB_OUT_REPLACED_BY] = job.replaced_by or '',
+        [RK_JOB_OUT_WAITING_FOR] = job.waiting_for or '',
     })
     for i, try in ipairs(job.tries ~= '' and cmsgpack.unpack(job.tries) or {}) do
         answer[RK_JOB_OUT_END + i] = try
@@ -306,7 +308,8 @@ local function letter_show(topic, id)
         [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
         [RK_JOB_OUT_CONSUMER] = '', [RK_JOB_OUT_TAKEN] = 0, [RK_JOB_OUT_ENDED] = job.ended,
         [RK_JOB_OUT_PROGRESS] = '', [RK_JOB_OUT_RESULT] = '', [RK_JOB_OUT_ID] = m.id,
-        [RK_JOB_OUT_TENANT] = m.tenant or '',
+        [RK_JOB_OUT_TENANT] = m.tenant or '', [RK_JOB_OUT_REPLACED_BY] = '',
+        [RK_JOB_OUT_WAITING_FOR] = '',
     })
 end
 

@@ -1,5 +1,5 @@
--- What becomes of deliveries: ack, nack, extend, progress, return, and delete. The answer has a
--- status for each.
+-- What becomes of deliveries: ack, nack, extend, progress, return, wait_for, wake and delete. The
+-- response has a status for each.
 --- @include "topic/queue_answers.lua"
 --- @include "jobsets/join.lua"
 local operation, flags = ARGV[RK_ARG_OP], ARGV[RK_SETTLE_FLAGS]
@@ -67,16 +67,6 @@ local function settle_late(home, id, attempt)
     return status
 end
 
--- The reason becomes a header, in place of an earlier one.
-local function note(topic, m, reason)
-    local noted = with_headers(body_load(topic, m), {{REASON, reason}})
-    call('HSET', topic.base .. ':msg', m.id, noted)
-    local cost = cost_of(m, noted)
-    add(topic, 'bytes', cost - m.cost)
-    if topic.tenants then topic.tenants.resize(topic, m, cost - m.cost) end
-    m.cost = cost
-end
-
 local function requeue(topic, m, delay_ms)
     if delay_ms == 0 then return make_ready(topic, m) end
     delay_set(topic, m, now + delay_ms)
@@ -98,11 +88,13 @@ end
 function settle.nack(topic, m)
     -- An expiry has counted the failure already when the message is no more in flight.
     if m.state == 'F' then count_failure(topic, m) end
+    if has_wait(topic, m) then header_set(topic, m, WAITING) end
     m.settled, m.timeouts = 's', nil
     local reason = is_full and '' or ARGV[RK_SETTLE_REASON]
     job_failed(topic, m, now, 'failed', reason)
-    if successor_of(topic, m) then return remove(topic, m) end
-    if reason ~= '' then note(topic, m, reason) end
+    local successor = successor_of(topic, m)
+    if successor then return supersede(topic, m, successor.id) end
+    if reason ~= '' then header_set(topic, m, REASON, reason) end
     if (flags:find(RK_SETTLING_BURY) and not topic.is_dead) or is_worn_out(topic, m) then
         m.outcome = reason
         return letters().bury(topic, m, now)
@@ -132,10 +124,8 @@ function settle.progress(topic, m)
 end
 
 -- The delivery does not count. One that has timed out was counted already, and can only be
--- postponed.
-settle['return'] = function(topic, m)
-    local delay_ms = tonumber(ARGV[RK_SETTLE_DELAY_MS]) or 0
-    if successor_of(topic, m) then return remove(topic, m) end
+-- postponed. requeue_order: that of a snooze, or nil.
+local function give_back(topic, m, delay_ms, requeue_order)
     if m.state == 'F' then
         m.deliveries = m.deliveries - 1
         add(topic, 'delivered', -1)
@@ -143,12 +133,27 @@ settle['return'] = function(topic, m)
         return
     end
     m.settled = 's'
-    if flags:find(RK_SETTLING_SNOOZE) then
+    if requeue_order then
         ready_remove(topic, m)
-        m.requeue_order, m.timeouts = SNOOZED, nil
+        m.requeue_order, m.timeouts = requeue_order, nil
     end
     requeue(topic, m, delay_ms)
 end
+
+settle['return'] = function(topic, m)
+    local successor = successor_of(topic, m)
+    if successor and not has_wait(topic, m) then return supersede(topic, m, successor.id) end
+    give_back(topic, m, tonumber(ARGV[RK_SETTLE_DELAY_MS]) or 0,
+        flags:find(RK_SETTLING_SNOOZE) and SNOOZED)
+end
+
+-- See core/api/contracts/waiting.h.
+function settle.wait_for(topic, m)
+    header_set(topic, m, WAITING, ARGV[RK_SETTLE_REASON])
+    give_back(topic, m, tonumber(ARGV[RK_SETTLE_DELAY_MS]) or 1, WAITS)
+end
+
+function settle.wake(topic, m) make_ready(topic, m) end
 
 -- RK_OK if the delivery may still be acted on: the last one, and not given back since. One that
 -- timed out counts until the message is handed out again. Of dead letters only the ack is
@@ -157,6 +162,9 @@ local function status_of(topic, m, attempt)
     if not m then return RK_EGONE end
     if operation == 'delete' then
         return flags:find(RK_SETTLING_ONLY_DEAD) and not topic.is_dead and RK_EGONE or RK_OK
+    end
+    if operation == 'wake' then
+        return attempt == m.attempt and m.requeue_order == WAITS and RK_OK or RK_ESTALE
     end
     if attempt < m.attempt or m.settled == 's' then return RK_ESTALE end
     if attempt > m.attempt then return RK_EGONE end

@@ -247,6 +247,9 @@ end
 
 local CLOCK_MIN = 2 ^ 34        -- numbers are times from here on: others had another engine
 local SNOOZED = 2 ^ 42 - 1      -- a requeue_order that is assigned when the message becomes ready
+local WAITS = 2 ^ 42 - 2        -- that of a message that queue.wait_for has delayed
+local WAITING = '\0waiting'     -- see core/api/contracts/waiting.h
+local PUBLISH_TIME = '\0at'     -- see core/api/contracts/debounce.h
 local REASON = 'rukun-reason'   -- the header with that of the last failure
 
 -- A packed message is ready in its list, or in flight for the first time.

@@ -3,6 +3,7 @@
 --- @include "topic/queue_answers.lua"
 --- @include "topic/queue_fanout.lua"
 --- @include "topic/queue_unique.lua"
+local GROUP_SEARCHED_MAX = 64 -- RK_GROUP_SEARCHED_MAX
 
 -- The ID of the next message. Its number is the milliseconds since 2020, or one more than the last
 -- one if that is higher. A replica that was behind when it became the master thus repeats no ID.
@@ -40,27 +41,52 @@ local function timer_start(topic, m, input)
     end
 end
 
--- The job that a message replaces, if any. core/api/contracts/debounce.h has the rules.
+-- The job that a message with `replace` changes or removes, if any, and whether the holder makes a
+-- publish fail instead. core/api/contracts/debounce.h has the rules.
 local function replaced_by(topic, input)
-    local m = input.debounce and not topic.routed and
-        debounce_holder(topic, input.unique, input.tenant)
-    return m and m.state ~= 'F' and m
+    local m = debounce_holder(topic, input.unique, input.tenant)
+    if m then return not is_busy(topic, m) and m end
+    local id = ARGV[RK_ARG_OP] == 'publish' and not has_old_nodes(ARGV) and
+        held_by(topic, input.unique, input.tenant)
+    m = id and message_load(topic, id)
+    if m and (is_busy(topic, m) or m.group ~= '' or
+        topic.jobsets and topic.jobsets.member(topic, topic, m, true)) then
+        return nil, true
+    end
+    return m
 end
 
+-- Gives a message with `replace` the time of its publish. With fan-out, each destination does that,
+-- and replaces its own job.
+local function debounce_prepare(topic, input)
+    input.replaces = input.debounce and not topic.routed
+    if not input.replaces or has_old_nodes(ARGV) then return end
+    input.body = with_headers(input.body, {{PUBLISH_TIME, format('%013.0f', now)}})
+    input.cost = cost_of(input, input.body)
+end
+
+-- Removes the letters of the key from <topic>/dead, in both of its hidden groups.
+local function letters_supersede(topic, input, successor)
+    local groups = topic.base .. ':dead:groups'
+    if topic.is_dead or call('EXISTS', groups) == 0 then return end
+    for _, mark in ipairs(input.tenant ~= '' and {'\255', '\0'} or {'\0'}) do
+        local prefix = group_prefix(mark .. input.unique, input.tenant)
+        for _, id in ipairs((members_after(groups, prefix, 0, GROUP_SEARCHED_MAX))) do
+            local dead = topic_dead(topic)
+            local m = message_load(dead, id)
+            if m and is_debounced(m) and (m.tenant or '') == input.tenant then
+                supersede(dead, m, successor)
+            end
+        end
+    end
+end
+
+-- Gives a job that has never been delivered the message's data and options.
 local function replace(topic, m, input)
-    local ATTEMPTS, body = '\0attempts', input.body
-    local earlier, first_at = (m.attempt ~= 0 and header_of(body_load(topic, m), ATTEMPTS) or '0')
-        :match('^(%d+),?(%d*)$')
-    first_at = m.attempt > earlier + 0 and now or tonumber(first_at) or
-        published_ms(job_home(topic, m), m)
+    local body, first_at = input.body, published_ms(job_home(topic, m), m)
     if input.debounce ~= 0 and due_time(input) > first_at + input.debounce then
         input.deliver_at, input.delay_ms = 0, math.max(first_at + input.debounce - now, 0)
     end
-    if m.attempt ~= 0 then
-        body = with_headers(body, {{ATTEMPTS, text(m.attempt) .. ',' .. text(first_at)}})
-        m.settled = 's'
-    end
-    job_discard(topic, m)
     ready_remove(topic, m)
     count_state(topic, m, -1)
     timer_stop(topic, m)
@@ -68,7 +94,6 @@ local function replace(topic, m, input)
     add(topic, 'bytes', growth)
     if topic.tenants then topic.tenants.resize(topic, m, growth) end
     m.cost, m.size, m.priority = m.cost + growth, input.size, input.priority
-    m.deliveries, m.failures, m.timeouts, m.first_at, m.requeue_order = 0, 0, nil, nil, nil
     m.expires_at, m.stored_expiry = now + input.ttl_ms, nil
     if input.ttl_ms == 0 then ttl_take(topic, m, due_time(input)) end
     call('HSET', topic.base .. ':msg', m.id, body)
@@ -93,13 +118,13 @@ end
 
 -- The hidden group of a new debounced job, as in rk_debounce_group.
 local function debounce_group(topic, input)
-    local SEARCHED_MAX, shared = 64, input.group -- RK_GROUP_SEARCHED_MAX
+    local shared = input.group
     if input.tenant == '' or has_old_nodes(ARGV) then return shared end
-    local ids = members_after(topic.base .. ':groups', group_prefix(shared), 0, SEARCHED_MAX)
+    local ids = members_after(topic.base .. ':groups', group_prefix(shared), 0, GROUP_SEARCHED_MAX)
     for _, id in ipairs(ids) do
         if message_load(topic, id).tenant == input.tenant then return shared end
     end
-    local holder = ids[SEARCHED_MAX] and debounce_holder(topic, input.unique, input.tenant)
+    local holder = ids[GROUP_SEARCHED_MAX] and debounce_holder(topic, input.unique, input.tenant)
     return holder and holder.group == shared and shared or '\255' .. input.unique
 end
 
@@ -143,6 +168,16 @@ local function enter(topic, input)
     return m.id
 end
 
+-- Returns the ID, and whether it has replaced a job.
+local function enter_debounced(topic, input)
+    local old = replaced_by(topic, input)
+    local is_changed = old and old.attempt == 0 and is_debounced(old)
+    local id = is_changed and replace(topic, old, input) or enter(topic, input)
+    if old and not is_changed then message_delete(topic, message_load(topic, old.id), id) end
+    letters_supersede(topic, input, id)
+    return id, old
+end
+
 -- Returns the ID, whether the message is a duplicate, and whether it has replaced a job.
 local function publish_one(topic, input)
     if input.first and input.first.id then return input.first.id, true end
@@ -155,8 +190,9 @@ local function publish_one(topic, input)
         add(topic, 'published', 1)
         id = id_next(topic)
     end
-    local old = not id and input.debounce and replaced_by(topic, input)
-    id = id or old and replace(topic, old, input) or enter(topic, input)
+    local old
+    if not id and input.replaces then id, old = enter_debounced(topic, input) end
+    id = id or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
     if input.publish_id ~= '' and not window_find(topic, 'id', input.publish_id, input.tenant) then
         window_keep(topic, 'id', input.publish_id, input.tenant, id)
@@ -169,7 +205,7 @@ local function no_room(topic, inputs, with_outbox)
     local count, bytes = 0, 0
     for _, input in ipairs(inputs) do
         local is_new = not repeated(topic, input)
-        local old = is_new and input.debounce and replaced_by(topic, input)
+        local old = is_new and input.replaces and replaced_by(topic, input)
         if old then
             bytes = bytes + math.max(input.cost - old.cost, 0)
         elseif is_new then

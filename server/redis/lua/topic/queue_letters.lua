@@ -450,14 +450,21 @@ function letters()
     -- The headers that a redrive removes from a dead letter with these values.
     local function obsolete_headers(values)
         local has_timed_out = values[LETTER] and values[REASON] == REASON_TIMEOUT
-        return {{LETTER}, has_timed_out and {REASON} or nil}
+        return {{LETTER}, {WAITING}, has_timed_out and {REASON} or nil}
+    end
+
+    -- A job without a time is from before format 13, and is the older one.
+    local function is_newer(topic, holder, m)
+        local holder_at = tonumber(header_of(body_load(topic, holder), PUBLISH_TIME)) or 0
+        local at = tonumber(header_of(body_load(topic, m), PUBLISH_TIME)) or 0
+        return holder_at > at or holder_at == at and holder.number > m.number
     end
 
     -- A former dead letter has arrived in a topic, as in rk_debounce_return.
     function letter.retake_key(topic, m, key_find)
         if not is_debounced(m) or m.scope ~= '0' then return end
         local key, other = m.group:sub(2), successor_of(topic, m)
-        if other and other.number > m.number then return remove(topic, m) end
+        if other and is_newer(topic, other, m) then return supersede(topic, m, other.id) end
         if other then
             unique_release(topic, other)
             message_save(topic, other)
@@ -466,6 +473,7 @@ function letters()
         end
         unique_hold(topic, m, ACKED, key)
         message_save(topic, m)
+        if other and not is_busy(topic, other) then supersede(topic, other, m.id) end
     end
 
     -- Moves a dead letter to the end of a topic in the same slot. key_find is unique_find.

@@ -99,7 +99,8 @@ local function remove(topic, m, at)
 end
 
 -- As queue.delete does. A message that has no job yet gets one, as in rk_job_cancelled.
-local function message_delete(topic, m)
+-- successor: the ID of the job that replaces it, if any.
+local function message_delete(topic, m, successor)
     local job = job_of(topic, m) or false
     if not (job and job.keep_ms) and topic.keep_ms ~= 0 and not topic.is_dead then
         local home = job_home(topic, m)
@@ -107,7 +108,35 @@ local function message_delete(topic, m)
         job = job or job_load(home, m.id)
         job.topic, job.keep_ms = topic.name, text(topic.keep_ms)
     end
+    if job then job.replaced_by = successor end
     job_end(topic, m, 'removed', now, job)
+    discard(topic, m)
+end
+
+-- Replaces a header of a stored message, or removes it if there is no value. The caller saves it.
+local function header_set(topic, m, name, value)
+    local body = with_headers(body_load(topic, m), {{name, value}})
+    call('HSET', topic.base .. ':msg', m.id, body)
+    local cost = cost_of(m, body)
+    add(topic, 'bytes', cost - m.cost)
+    if topic.tenants then topic.tenants.resize(topic, m, cost - m.cost) end
+    m.cost = cost
+end
+
+-- Whether it has `waiting_for`. Its first delivery has none until that is settled.
+local function has_wait(topic, m)
+    if m.attempt < (m.settled == 's' and 1 or 2) then return false end
+    local body = body_load(topic, m)
+    return body:find(WAITING, 1, true) and header_of(body, WAITING)
+end
+
+local function is_busy(topic, m) return m.state == 'F' or has_wait(topic, m) end
+
+-- Removes a job in favor of the one with the ID `successor`. at: when, if that was not now.
+local function supersede(topic, m, successor, at)
+    local job = job_of(topic, m) or false
+    if job then job.replaced_by = successor end
+    job_end(topic, m, 'removed', at or now, job)
     discard(topic, m)
 end
 
@@ -124,7 +153,7 @@ local function debounce_holder(topic, key, tenant)
     return nil
 end
 
--- The job that has superseded this one, if it is debounced.
+-- The job that has superseded this one, if it is debounced; or false.
 local function successor_of(topic, m)
     local holder = is_debounced(m) and not topic.is_dead and
         debounce_holder(topic, m.group:sub(2), m.tenant)
@@ -141,6 +170,9 @@ local function make_ready(topic, m, at)
     if m.requeue_order == SNOOZED then
         add(topic, 'order', 1)
         m.requeue_order = topic.order
+    elseif m.requeue_order == WAITS then
+        m.requeue_order = nil
+        if topic.tenants then topic.tenants.refund(topic, m) end
     end
     move(topic, m, 'R')
 end
@@ -186,8 +218,10 @@ end
 local function time_out(topic, m, at)
     count_failure(topic, m)
     m.timeouts = m.timeouts and 2 or 1
+    if has_wait(topic, m) then header_set(topic, m, WAITING) end
     job_failed(topic, m, at, 'timed_out', '')
-    if successor_of(topic, m) then return remove(topic, m, at) end
+    local successor = successor_of(topic, m)
+    if successor then return supersede(topic, m, successor.id, at) end
     if is_worn_out(topic, m) then letters().time_out(topic, m, at) else make_ready(topic, m, at) end
 end
 

@@ -54,6 +54,13 @@ local function bucket_take(bucket, rate)
         age = count ~= 0 and math.max(now - bucket.at + bucket.age, 0) or 0}
 end
 
+-- Takes back one delivery.
+local function bucket_refund(bucket)
+    bucket.used = math.max(bucket.used - period_ms(bucket.period), 0)
+    bucket.count = math.max(bucket.count - 1, 0)
+    if bucket.count == 0 then bucket.age = 0 end
+end
+
 -- When to look again at a bucket that is empty at that time; or 0.
 local function bucket_wake_at(bucket, rate, at)
     local WAIT_MIN_MS = 20

@@ -265,6 +265,16 @@ function fairness()
         tenant.is_charged = true
     end
 
+    -- Gives the message's tenant one delivery of its rate back.
+    function tenants.refund(topic, m)
+        local tenant = touch(topic, m.tenant)
+        if limits_of(topic, tenant).max == 0 then return end
+        tenant.bucket = tenant.bucket or tenant_bucket(topic, tenant.name)
+        bucket_refund(tenant.bucket)
+        tenant.is_charged = true
+        call('ZREM', key(topic, ':due'), tenant.name)
+    end
+
     -- The plan or the pause of a tenant has changed, or the pause of one of its groups.
     function tenants.reconsider(topic, name)
         touch(topic, name).limits = nil

@@ -1,5 +1,5 @@
 -- Part of the consume script: a retry shows that its deliveries have not reached the consumer.
--- core/state/queues/operations/queues_deliver.c has the same rules.
+-- core/state/queues/operations/unreceived.c has the same rules.
 --- @include "topic/queue_moves.lua"
 --- @include "topic/queue_unique.lua"
 

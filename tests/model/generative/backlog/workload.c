@@ -190,11 +190,18 @@ static void consume(struct workload *work)
 static void settle(struct workload *work)
 {
     struct twins *twins = work->twins;
-    enum rk_op op = (enum rk_op)ONE_OF(
-        twins, RK_OP_QUEUE_ACK, RK_OP_QUEUE_ACK, RK_OP_QUEUE_NACK, RK_OP_QUEUE_NACK,
-        RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_PROGRESS, RK_OP_QUEUE_RETURN);
+    enum rk_op op =
+        (enum rk_op)ONE_OF(twins, RK_OP_QUEUE_ACK, RK_OP_QUEUE_ACK, RK_OP_QUEUE_NACK,
+                           RK_OP_QUEUE_NACK, RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_PROGRESS,
+                           RK_OP_QUEUE_RETURN, RK_OP_QUEUE_WAIT_FOR, RK_OP_WAKE);
     struct rk_request request = request_on(op, (struct rk_slice){0});
     add_ids(work, &request, &twins->deliveries);
+    if (op == RK_OP_QUEUE_WAIT_FOR) {
+        request.ids.count = 1;
+        request.is_bulk = false;
+        request.to = request.jobset = RK_SLICE_LITERAL("children");
+        request.delay_ms = 1 + any_duration(work);
+    }
     work->has_progress |= op == RK_OP_QUEUE_PROGRESS;
     if (op == RK_OP_QUEUE_PROGRESS || (op == RK_OP_QUEUE_ACK && chance(twins, 30)))
         request.value = (struct rk_value){RK_SLICE_LITERAL("7"), RK_ENCODING_JSON};
