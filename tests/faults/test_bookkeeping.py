@@ -47,6 +47,8 @@ KINDS = {
     "entries": Kind("cache.put", entry, "cache.drop", drop_pages),
     "tags": Kind("cache.put", lambda name: entry(name, tags=[name + k for k in "abcd"]),
                  "cache.drop", drop_pages),
+    "tags by key": Kind("cache.put", lambda name: entry(name, tags=[name + k for k in "abcd"]),
+                        "cache.delete", lambda name: {"cache": "pages", "key": name}),
     "old tags": Kind("cache.put", lambda name: entry("home", tags=[name + k for k in "abcd"]),
                      "cache.drop", drop_pages),
     "invalidations": Kind("cache.invalidate", lambda name: {"cache": "pages", "tags": [name]},

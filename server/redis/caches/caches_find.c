@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LOOKS = 5000, PAGE_KEYS = 500, VERSION = 0, SIZE = 1, TTL = 2 };
+enum { LOOKS = 5000, PAGE_KEYS = 500, VERSION = 0, SIZE = 1, TTL = 2, TAGS = 3 };
 
 static void find_answer(struct rk_cache_call *call)
 {
@@ -59,6 +59,8 @@ static void on_shown(void *context, const struct rk_redis_result *result)
         part->call->removed += part->position == 0;
         part->token = rk_cache_reply_number(result->reply, SIZE);
         part->busy_ms = rk_cache_reply_number(result->reply, TTL);
+        if (rk_cache_is_reclaim(part->call))
+            rk_cache_reclaim_mark(part, rk_cache_reply_text(result->reply, TAGS));
     }
     rk_cache_call_check(part->call);
 }
@@ -121,7 +123,7 @@ void rk_cache_find_done(struct rk_cache_call *call)
     } else {
         call->has_shown = true;
         for (uint32_t i = 0; i < call->part_count && call->failure.status == RK_OK; i++)
-            (call->parts[i].emptied_us != 0 ? rk_cache_reclaim_tag : show)(&call->parts[i]);
+            (call->parts[i].is_tag ? rk_cache_reclaim_tag : show)(&call->parts[i]);
     }
     if (call->open_count == 0) rk_cache_call_check(call);
 }

@@ -48,7 +48,8 @@ struct rk_cache_part {
     uint64_t invalidated_us; /* the last invalidation of any of those */
     /* In a pass of caches_reclaim.c, which covers several caches. */
     struct rk_slice cache;
-    uint64_t emptied_us; /* not 0: the key is a tag's name */
+    bool is_tag;    /* the key is a tag's name */
+    bool is_marked; /* an entry may have that tag */
 };
 
 typedef void rk_cache_step(struct rk_cache_part *part);
@@ -124,9 +125,12 @@ struct rk_cache_reclaim {
     char key[RK_REDIS_OWN_KEY_SIZE]; /* of the tasks */
     struct rk_map tasks; /* of the current pass, in the arena; empty: there is none */
     struct rk_arena arena;
+    uint8_t *marks;       /* in the arena, or NULL */
+    uint32_t passes_left; /* over the entries, including this one; 0: it is over the tags */
+    struct rk_buf notes;  /* blobs: the caches whose tasks this node has yet to store */
     uint8_t after[RK_CACHE_CURSOR_SIZE];
     size_t after_size;
-    uint64_t masters_seen, next_ms;
+    uint64_t masters_seen, next_ms, notes_ms;
     uint64_t poll_id;  /* the command that reads the tasks, or 0 */
     bool is_in_flight; /* a page */
 };
@@ -627,8 +631,12 @@ enum rk_status rk_cache_reclaim_open(struct rk_redis_caches *caches);
 void rk_cache_reclaim_close(struct rk_redis_caches *caches);
 /* The last step of a request with needs_reclaim. True: a command is in flight. */
 bool rk_cache_reclaim_store(struct rk_cache_call *call);
-/* Whether the pass visits this Redis key. If so, it sets the part's cache, key and
- * emptied_us. The key is lent from caches->text. */
+/* The call's cache may have unused tags. Its task follows within a second. */
+void rk_cache_reclaim_note(struct rk_cache_call *call);
+/* The pass has found an entry with this field `tags`. */
+void rk_cache_reclaim_mark(const struct rk_cache_part *part, struct rk_slice tags);
+/* Whether the pass visits this Redis key. If so, it sets the part's key and its members for
+ * a pass. The key is lent from caches->text. */
 bool rk_cache_reclaim_selects(struct rk_cache_part *out, struct rk_slice text);
 void rk_cache_reclaim_tag(struct rk_cache_part *part); /* frees it unless it is in use */
 void rk_cache_reclaim_run(struct rk_redis_caches *caches, uint64_t now_ms);

@@ -1,12 +1,15 @@
-/* Frees the entries of invalidated tags, and the tags of emptied caches.
+/* Frees the entries of invalidated tags, and the tags that no entry has.
  *
- * A tag does not list its entries, and a cache does not list its tags. Such a request
- * therefore stores a task for its cache before it responds. One node reads all tasks, and
- * serves them with one pass of cache.find over all keys, whose scripts delete what is
- * unused. A task ends after a whole pass that began later, so it outlasts the loss of a
- * node. */
+ * A tag does not list its entries, and a cache does not list its tags. A request that may
+ * leave either unused therefore stores a task for its cache. One node reads all tasks, and
+ * serves them with passes of cache.find over all keys. The first pass visits the entries,
+ * which deletes the invalid ones, and marks the tags of the others in a bitmap. The last
+ * pass deletes the tags without a mark, unless they were used after the task was stored.
+ * A task ends after passes that began later, so it outlasts the loss of a node. */
 #include "redis/caches/caches_internal.h"
 #include "redis/keys/names.h"
+
+#include "base/hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,11 +19,13 @@ enum {
     PAGE_KEYS = 500,
     BUSY_COUNT = 50, /* a page that frees so many keys is followed without a pause */
     VALUE_SIZE = 48,
+    MARK_BITS = 1 << 23, /* a collision only keeps a tag until later passes */
+    NOTES_SIZE_MAX = 64 << 10,
 };
 
 struct task {
     struct rk_map_node node; /* by cache */
-    uint64_t emptied_us;
+    uint64_t stored_us, emptied_us;
     char value[VALUE_SIZE];
 };
 
@@ -43,6 +48,7 @@ static void pass_end(struct rk_cache_reclaim *reclaim)
     rk_map_fini(&reclaim->tasks);
     rk_map_init(&reclaim->tasks);
     rk_arena_fini(&reclaim->arena);
+    reclaim->marks = NULL;
     reclaim->after_size = 0;
 }
 
@@ -50,6 +56,7 @@ void rk_cache_reclaim_close(struct rk_redis_caches *caches)
 {
     rk_redis_forget(caches->redis, caches->reclaim.poll_id);
     pass_end(&caches->reclaim);
+    rk_buf_fini(&caches->reclaim.notes);
 }
 
 /* --- requests --------------------------------------------------------------------------
@@ -105,21 +112,82 @@ bool rk_cache_reclaim_store(struct rk_cache_call *call)
     return part->eval != 0;
 }
 
+void rk_cache_reclaim_note(struct rk_cache_call *call)
+{
+    struct rk_buf *notes = &call->caches->reclaim.notes;
+    const struct rk_slice cache = rk_cache_call_cache(call);
+    struct rk_reader reader;
+    rk_reader_init(&reader, rk_buf_slice(notes));
+    while (rk_reader_left(&reader) != 0 && !reader.is_failed)
+        if (rk_slice_is_equal(rk_read_blob(&reader), cache)) return;
+    if (notes->size < NOTES_SIZE_MAX) rk_buf_blob(notes, cache);
+}
+
+static void notes_store(struct rk_redis_caches *caches, uint64_t now_ms)
+{
+    struct rk_cache_reclaim *reclaim = &caches->reclaim;
+    struct rk_reader reader;
+    if (reclaim->notes.size == 0 || now_ms < reclaim->notes_ms) return;
+    rk_reader_init(&reader, rk_buf_slice(&reclaim->notes));
+    while (rk_reader_left(&reader) != 0 && !reclaim->notes.is_failed)
+        (void)task_send(caches, "add", rk_read_blob(&reader), RK_SLICE_LITERAL("0"),
+                        (struct rk_redis_ask){.is_bulk = true});
+    rk_buf_reset(&reclaim->notes);
+    reclaim->notes_ms = now_ms + POLL_MS;
+}
+
 /* --- passes ----------------------------------------------------------------------------
  */
+
+static const struct task *task_of(const struct rk_cache_reclaim *reclaim,
+                                  struct rk_slice cache)
+{
+    struct rk_map_node *node = rk_map_find(&reclaim->tasks, cache);
+    return node != NULL ? RK_CONTAINER(node, struct task, node) : NULL;
+}
+
+/* `name` is escaped. The seed changes with the task, so that collisions do not repeat. */
+static size_t mark_of(const struct task *task, struct rk_slice name)
+{
+    return rk_hash_seeded(name, task->stored_us) % MARK_BITS;
+}
+
+void rk_cache_reclaim_mark(const struct rk_cache_part *part, struct rk_slice tags)
+{
+    struct rk_cache_reclaim *reclaim = &part->call->caches->reclaim;
+    const struct task *task = task_of(reclaim, part->cache);
+    struct rk_redis_tag tag;
+    while (reclaim->marks != NULL && rk_redis_tag_take(&tag, &tags)) {
+        size_t bit = mark_of(task, tag.name);
+        reclaim->marks[bit / 8] |= (uint8_t)(1U << bit % 8);
+    }
+}
+
+/* `key` is that of a tag without its suffix, so it ends with the name in braces. */
+static bool is_marked(const struct rk_cache_reclaim *reclaim, const struct task *task,
+                      struct rk_slice key)
+{
+    size_t start = key.size;
+    while (start > 0 && key.data[start - 1] != '{')
+        start--;
+    size_t bit = mark_of(task, rk_slice_of(key.data + start, key.size - start - 1));
+    return reclaim->marks == NULL || (reclaim->marks[bit / 8] >> bit % 8 & 1) != 0;
+}
 
 bool rk_cache_reclaim_selects(struct rk_cache_part *out, struct rk_slice text)
 {
     struct rk_redis_caches *caches = out->call->caches;
+    const struct rk_cache_reclaim *reclaim = &caches->reclaim;
     bool is_entry = false;
-    bool is_tag = rk_cache_suffix_strip(&text, RK_SLICE_LITERAL(RK_REDIS_TAG_SUFFIX));
+    out->is_tag = rk_cache_suffix_strip(&text, RK_SLICE_LITERAL(RK_REDIS_TAG_SUFFIX));
+    if (out->is_tag != (reclaim->passes_left == 0)) return false;
     out->key = rk_cache_key_split(caches, text, &out->cache, &is_entry);
-    if (out->key.size == 0 || !is_entry) return false;
-    struct rk_map_node *node = rk_map_find(&caches->reclaim.tasks, out->cache);
-    if (node == NULL) return false;
-    out->cache = node->key;
-    if (is_tag) out->emptied_us = RK_CONTAINER(node, struct task, node)->emptied_us;
-    return !is_tag || out->emptied_us != 0;
+    const struct task *task =
+        out->key.size != 0 && is_entry ? task_of(reclaim, out->cache) : NULL;
+    if (task == NULL) return false;
+    out->cache = task->node.key;
+    out->is_marked = out->is_tag && is_marked(reclaim, task, text);
+    return !out->is_marked || task->emptied_us != 0;
 }
 
 static void on_tag_freed(void *context, const struct rk_redis_result *result)
@@ -133,11 +201,14 @@ static void on_tag_freed(void *context, const struct rk_redis_result *result)
 void rk_cache_reclaim_tag(struct rk_cache_part *part)
 {
     struct rk_redis_caches *caches = part->call->caches;
-    struct rk_cache_number emptied;
+    const struct task *task = task_of(&caches->reclaim, part->cache);
+    struct rk_cache_number emptied, unused;
     const struct rk_slice key =
         rk_caches_key(caches, 0, part->cache, part->key, RK_REDIS_TAG_SUFFIX);
     const struct rk_slice args[RK_TAG_FREE_END] = {
-        [RK_TAG_FREE_EMPTIED_US] = rk_cache_number(&emptied, part->emptied_us)};
+        [RK_TAG_FREE_EMPTIED_US] = rk_cache_number(&emptied, task->emptied_us),
+        [RK_TAG_FREE_UNUSED_US] =
+            rk_cache_number(&unused, part->is_marked ? 0 : task->stored_us)};
     if (caches->keys[0].is_failed)
         rk_cache_call_fail(part->call, RK_ENOMEM, NULL, "out of memory");
     else
@@ -165,7 +236,9 @@ static void task_take(struct rk_cache_reclaim *reclaim, struct rk_slice cache,
     struct task *task = rk_arena_calloc(&reclaim->arena, 1, sizeof(*task));
     if (task == NULL || value.size == 0 || value.size >= sizeof(task->value)) return;
     memcpy(task->value, value.data, value.size);
-    task->emptied_us = strtoull(task->value + strcspn(task->value, " "), NULL, 10);
+    char *rest;
+    task->stored_us = strtoull(task->value, &rest, 10);
+    task->emptied_us = strtoull(rest, NULL, 10);
     task->node.key = rk_arena_copy(&reclaim->arena, cache);
     if (task->node.key.size == cache.size)
         (void)!rk_map_insert(&reclaim->tasks, &task->node);
@@ -181,15 +254,22 @@ static void on_tasks(void *context, const struct rk_redis_result *result)
         task_take(reclaim, rk_cache_reply_text(result->reply, i),
                   rk_cache_reply_text(result->reply, i + 1));
     reclaim->masters_seen = rk_redis_masters_seen(caches->redis);
-    if (reclaim->tasks.count != 0 && caches->is_verified)
-        page_start(caches);
-    else
+    if (reclaim->tasks.count == 0 || !caches->is_verified) {
         pass_end(reclaim);
+        return;
+    }
+    /* An entry can move to a master that a pass has searched already. */
+    reclaim->passes_left = rk_redis_node_count(caches->redis) > 1 ? 2 : 1;
+    /* An older node does not record when it uses a tag. Without marks, all tags stay. */
+    if (caches->io.is_upgraded != NULL && caches->io.is_upgraded(caches->io.context))
+        reclaim->marks = rk_arena_calloc(&reclaim->arena, MARK_BITS / 8, 1);
+    page_start(caches);
 }
 
 void rk_cache_reclaim_run(struct rk_redis_caches *caches, uint64_t now_ms)
 {
     struct rk_cache_reclaim *reclaim = &caches->reclaim;
+    notes_store(caches, now_ms);
     if (reclaim->is_in_flight || reclaim->poll_id != 0 || now_ms < reclaim->next_ms) return;
     if (!caches->is_verified || !caches->io.leads(caches->io.context)) {
         pass_end(reclaim);
@@ -229,6 +309,10 @@ void rk_cache_reclaim_found(struct rk_redis_caches *caches, const struct rk_repl
     if (reply->status != RK_OK ||
         reclaim->masters_seen != rk_redis_masters_seen(caches->redis)) {
         pass_end(reclaim);
+    } else if (reply->after.size == 0 && reclaim->passes_left != 0) {
+        reclaim->passes_left--;
+        reclaim->after_size = 0;
+        page_start(caches);
     } else if (reply->after.size == 0) {
         tasks_finish(caches);
         pass_end(reclaim);

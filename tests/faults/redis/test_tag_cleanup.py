@@ -54,6 +54,26 @@ def test_an_emptied_cache_frees_only_its_unused_tags(store, method):
         assert len(keys(store, "cache:other:*:tag")) == 1000
 
 
+@pytest.mark.parametrize("method, fields", [
+    ("cache.delete", {"keys": [f"page{i}" for i in range(1000)]}),
+    ("cache.invalidate", {"prefix": "page"}), ("cache.invalidate", {"tags": ["catalog"]})])
+def test_tags_go_with_their_last_entry(store, method, fields):
+    with nodes_on(store) as nodes, nodes.wait_ready()["n1"].connect() as rpc:
+        nodes.wait_version()
+        token = rpc.call("cache.get", cache="pages", key="slow", fill_ms=100_000)["fill_token"]
+        rpc.call("cache.invalidate", cache="pages", tags=["post1"])
+        rpc.call("cache.put", cache="pages", key="kept", value=1, ttl_ms=WEEK_MS,
+                 tags=["post7", "post{%}"])
+        put_pages(rpc, "pages", lambda i: [f"post{i}", "catalog"])
+        rpc.call(method, cache="pages", **fields)
+        wait_until(lambda: len(keys(store, "cache:pages:{post*:tag")) == 3, 30)
+        wait_until(lambda: not keys(store, "*:reclaims"), 30, "the task ends")
+        assert rpc.call("cache.get", cache="pages", key="kept")["value"] == 1
+        with pytest.raises(RpcError, match="void_token"):
+            rpc.call("cache.put", cache="pages", key="slow", value="old", ttl_ms=WEEK_MS,
+                     tags=["post1"], fill_token=token)
+
+
 def test_a_fill_on_a_master_with_a_fast_clock_is_void(tmp_path, monkeypatch):
     clock = Clock(tmp_path, ahead=2)
     with Cluster(layout=Cluster.layout_apart(["page"]), node_timeout_ms=15_000) as redis:

@@ -1,8 +1,8 @@
 -- Removes one entry, and with it the right to fill the key.
 --
 -- KEYS: entry, fill, request, rules.
--- Answer: {'ok', version, deleted}, {'version', version}, {'full'}, {'reused'}, {'gone'} or
--- {'late'}.
+-- Answer: {'ok', version, deleted, whether it had tags}, {'version', version}, {'full'},
+-- {'reused'}, {'gone'} or {'late'}.
 --- @include "caches/cache_shared_records.lua"
 --- @include "caches/cache_tags.lua"
 --- @include "caches/cache_lease.lua"
@@ -21,7 +21,7 @@ if tombstone then
     local hash, deleted_version = struct.unpack('<I5I7', tombstone)
     if hash == request_hash() then return {'ok', deleted_version, 1} end
 end
-local unsettled = tags_settle(ARGV[RK_CHANGE_VERDICT])
+local unsettled, tags = tags_settle(ARGV[RK_CHANGE_VERDICT])
 if unsettled then return unsettled end
 local old = redis.call('HGET', KEYS[1], 'version')
 local version = tonumber(old or 0)
@@ -43,4 +43,4 @@ else
         ARGV[RK_CHANGE_KEEP_MS])
 end
 notify(ARGV[RK_CHANGE_CHANNEL], ARGV[RK_CHANGE_MESSAGE] .. text .. '}')
-return {'ok', version, deleted}
+return {'ok', version, deleted, tags and 1 or 0}
