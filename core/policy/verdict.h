@@ -1,7 +1,7 @@
 /* verdict.h - whether a member is impaired, and whether the others can do without it.
  *
  * Each member judges itself, because one that is set aside must also protect its own memory
- * and disk. See docs/internals/decisions/24-impaired-members.md. */
+ * and disk. See docs/internals/decisions/consensus.md. */
 #ifndef RK_POLICY_VERDICT_H
 #define RK_POLICY_VERDICT_H
 

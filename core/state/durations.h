@@ -2,7 +2,7 @@
  *
  * A lease, session, visibility timeout or wait counts only time in which its holder could
  * have reached the leader. Nothing here is replicated, and absolute times are unaffected.
- * `now` is group time. See docs/internals/decisions/04-timers-on-the-leader.md. */
+ * `now` is group time. See docs/internals/decisions/consensus.md. */
 #ifndef RK_STATE_DURATIONS_H
 #define RK_STATE_DURATIONS_H
 

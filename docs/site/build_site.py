@@ -74,11 +74,11 @@ def typescript_reference() -> str:
 
 
 def navigation(index: str, references: dict[str, str]) -> list[object]:
-    """The sections of the index page, each with the pages in its table."""
+    """The sections of the index page, each with the pages in its list."""
     sections: list[object] = [{"Home": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]},
                               {"Tutorial": "tutorial.md"}]
     for section in index.split("\n## ")[1:]:
-        rows = re.findall(r"^\| \[(.*?)\]\((.*?)\) \|", section, re.MULTILINE)
+        rows = re.findall(r"^- \[(.*?)\]\((.*?)\)$", section, re.MULTILINE)
         sections.append({section.partition("\n")[0]: [{title: page} for title, page in rows]})
     sections.insert(-1, {"SDK references": [{title: page} for title, page in references.items()]})
     return sections

@@ -1,7 +1,7 @@
 /* unpack.h - reads msgpack with msgpack-c: handshakes, subscriptions and events.
  *
  * Requests, responses and users' values are read in place instead (in.h). The reasons are
- * in docs/internals/decisions/16-msgpack.md. */
+ * in docs/internals/decisions/code.md. */
 #ifndef RK_API_UNPACK_H
 #define RK_API_UNPACK_H
 

@@ -9,7 +9,7 @@ and creating a hundred closures costs more than most requests do.
                                          return lazy[1](1)
 
 The same happens within each module, which is a `function name()` that ends by returning a table.
-See docs/internals/decisions/34-lazy-lua-functions.md."""
+See docs/internals/decisions/redis.md."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 /* heap.h - configures the allocator, and returns its free pages to the kernel.
  *
  * The allocator is jemalloc, or the C library's in a build without RK_JEMALLOC. See
- * docs/internals/decisions/22-jemalloc.md. Loop thread only. */
+ * docs/internals/decisions/storage.md. Loop thread only. */
 #ifndef RK_RUKUND_HEAP_H
 #define RK_RUKUND_HEAP_H
 

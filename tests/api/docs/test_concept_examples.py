@@ -1,7 +1,7 @@
 """The Python examples of the concept pages print what their `# Output:` comments show.
 
-The blocks of a page run in order, as one program, on an empty node. A worker is stopped once it
-has printed its output."""
+The blocks of a page run in order on an empty node. They form one program, which ends with the page
+or with a worker. A worker is stopped once it has printed its output."""
 
 import os
 import re
@@ -22,14 +22,11 @@ PAGES = ["README.md", "clients/workers.md", "recipes/changing-a-topic.md",
            if BLOCK.search(path.read_text()))]
 
 
-@pytest.mark.parametrize("page", PAGES)
-def test_examples(fresh: Callable[..., Cluster], page: str) -> None:
-    program = "\n".join(BLOCK.findall((DOCS / page).read_text()))
+def run(program: str, endpoint: str) -> None:
     documented = re.findall(r"# Output: (.*\n)", program)
     assert documented, "the page shows no output"
-    (node,) = fresh(size=1).wait_ready()
     environment = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python"),
-                                "RUKUN_ENDPOINTS": node.rpc}
+                                "RUKUN_ENDPOINTS": endpoint}
     with subprocess.Popen(["timeout", "--foreground", "120", sys.executable, "-Buc", program],
                           env=environment, text=True, stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
@@ -38,3 +35,16 @@ def test_examples(fresh: Callable[..., Cluster], page: str) -> None:
             process.terminate()
         printed += process.stdout
     assert (process.returncode, printed) == (0, documented)
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_examples(fresh: Callable[..., Cluster], page: str) -> None:
+    (node,) = fresh(size=1).wait_ready()
+    blocks = BLOCK.findall((DOCS / page).read_text())
+    assert blocks, "the page has no example"
+    program = ""
+    for number, block in enumerate(blocks, 1):
+        program += block
+        if "app.run()" in block or number == len(blocks):
+            run(program, node.rpc)
+            program = ""

@@ -12,11 +12,8 @@ import pytest
 
 from harness.rukun_cluster import ROOT
 
-#: Each section of this page starts with an empty cluster.
-BY_FEATURE = (ROOT / "docs/reference/http-examples.md").read_text().split("\n## ")[1:]
 PAGES = {page: (ROOT / "docs" / f"{page}.md").read_text() for page in (
-    "concepts/locks", "clients/http", "reference/queue-rules", "reference/cache-rules")}
-PAGES |= {section.partition("\n")[0].replace(" ", "-"): section for section in BY_FEATURE}
+    "concepts/locks", "concepts/queues", "concepts/follow-ups", "concepts/caches", "clients/http")}
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 

@@ -14,7 +14,7 @@ import rukun.aio
 from harness.paths import BUILD
 from harness.rukun_cluster import Cluster
 from rukun.worker import Worker
-from test_client_guide import blocks
+from test_client_guide import pieces
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def queue(cluster: Cluster) -> Iterator[rukun.Queue]:
 def test_the_example(cluster: Cluster) -> None:
     environment = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python"),
                                 "RUKUN_ENDPOINTS": cluster.nodes[0].rpc}
-    code = blocks("python", "docs/concepts/job-sets.md")
+    code = pieces("python", "docs/concepts/job-sets.md")[0]
     with subprocess.Popen(["timeout", "--foreground", "60", sys.executable, "-Buc", code],
                           env=environment, text=True, stdout=subprocess.PIPE) as process:
         assert process.stdout is not None

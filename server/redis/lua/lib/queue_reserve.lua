@@ -2,7 +2,7 @@
 --
 -- A delivery, a delay or a failure gives a message more index entries, and a full Redis must accept
 -- all of them. With a maxmemory and `reserve=1`, the list `:reserve` occupies that memory from the
--- publish on. See docs/internals/decisions/25-redis-reserves.md.
+-- publish on. See docs/internals/decisions/redis.md.
 --- @include "lib/queue_base.lua"
 --- @include "lib/memory.lua"
 
