@@ -14,6 +14,7 @@ import sys
 
 import c_reference
 import go_reference
+import lua_reference
 import pages
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -103,7 +104,8 @@ def write_sources(docs: pathlib.Path) -> list[object]:
     for title, text in (("Python", python_reference()),
                         ("Go", go_reference.page(ROOT / "clients/go")),
                         ("TypeScript", typescript_reference()),
-                        ("C", c_reference.page(ROOT / "clients/c/include"))):
+                        ("C", c_reference.page(ROOT / "clients/c/include")),
+                        ("Lua", lua_reference.page(ROOT / "bindings/lua/rukun"))):
         references[title] = f"reference/{title.lower()}.md"
         (docs / references[title]).write_text(text)
     return navigation((docs / "README.md").read_text(), references)

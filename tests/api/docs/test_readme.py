@@ -1,6 +1,6 @@
-"""The examples of the README and of try-it.md run against a cluster.
+"""The examples of the README and of install.md run against a cluster.
 
-tests/deploy/docker runs the Compose section of try-it.md in Docker."""
+tests/deploy/docker runs the Compose section of install.md in Docker."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from harness.authority import Authority
 from harness.rukun_cluster import ROOT
 
 README = (ROOT / "README.md").read_text()
-TRY_IT = (ROOT / "docs/operations/try-it.md").read_text()
+INSTALL = (ROOT / "docs/operations/install.md").read_text()
 NEEDED = "PYTHONPATH"  # of `./dev env`, which `./dev test` sets
 
 
@@ -36,9 +36,9 @@ def run(command, environment, folder, **options):
 
 
 def test_python(environment, tmp_path):
-    (block,) = blocks("Rukun", "python")
+    (block,) = blocks("Quick start", "python")
     out = run(["/usr/bin/python3", "-c", block], environment, tmp_path)
-    assert out == "{'to': 'ada@example.org'} paid\n"
+    assert out == "mail to ada\n"
 
 
 def test_curl_and_cli(environment, cluster, tmp_path):
@@ -59,7 +59,7 @@ def test_clients_of_the_compose_section(environment, fresh, tmp_path):
     authority = Authority(tmp_path / "ca")
     flags = [*authority.node("n1").flags, "--admin-token-file", str(tmp_path / "admin.token")]
     (node,) = fresh(size=1, flags=flags)  # not awaited: the page says that the CLI waits
-    start, python = blocks("Run with Docker Compose", "sh", TRY_IT)
+    start, python = blocks("Run with Docker Compose", "sh", INSTALL)
     clients = start.split("\n}\n")[1] + python.split("\n", 1)[1]
     clients = clients.replace("127.0.0.1:7401", node.http)
     clients = clients.replace(".venv/bin/python", "/usr/bin/python3")

@@ -79,6 +79,8 @@ def test_the_go_reference_has_every_function(site):
     ("go", "cachefill", "one caller in the cluster runs compute"),
     ("go", "nodereset", "Reset restarts the node without data"),
     ("typescript", "clientlock", "Keeps trying unreachable endpoints"),
+    ("lua", "queuepublish", "Puts a message into the topic"),
+    ("lua", "schedulepause", "until resume"),
     ("c", "rukun_lock_opts", "RUKUN_EDEADLOCK: waiting would close a cycle")])
 def test_the_references_have_signatures_and_comments(site, page, anchor, text):
     reference = site[SITE / f"reference/{page}.html"]

@@ -242,8 +242,8 @@ def test_with_one_redis(kind):
 
 
 def test_the_walk_through(kind, tmp_path):
-    """try-it.md's Compose section, as written, from the first command to the web UI's login."""
-    page = (ROOT / "docs/operations/try-it.md").read_text()
+    """install.md's Compose section, as written, from the first command to the web UI's login."""
+    page = (ROOT / "docs/operations/install.md").read_text()
     section = page.split("## Run with Docker Compose")[1]
     section = section.split("\n## ")[0].replace("docker compose", " ".join(command))
     start, python = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)

@@ -89,7 +89,7 @@ def test_python_and_the_wheels_are_enough(bare, wheels):
         . /v/bin/activate
         rukun lock run nightly -- echo locked
         kill $!; wait $!""")
-    for line in ("3 passed", "{'to': 'ada@example.org'} paid", "python done", "locked"):
+    for line in ("3 passed", "mail to ada", "python done", "locked"):
         assert line in said
 
 

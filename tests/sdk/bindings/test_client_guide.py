@@ -54,4 +54,6 @@ def test_c(cluster, tmp_path, compiler):
                         tmp_path / "example", "-I", ROOT / "clients/c/include",
                         "-L", BUILD / "clients/c", "-lrukun"], check=True)
         printed = run([tmp_path / "example"], cluster, environment)
-        assert ("fence" if "fence" in program else "job of acme from payments") in printed
+        expected = re.findall(r"// Output: (.+)", program) or [
+            "fence" if "fence" in program else "job of acme from payments"]
+        assert all(text in printed for text in expected), printed

@@ -38,7 +38,7 @@ class Example:
 
     @property
     def outputs(self) -> list[str]:
-        return re.findall(r"// Output: (.+)", self.code)
+        return re.findall(r"(?://|--) Output: (.+)", self.code)
 
 
 def examples_of(language: str, *pages: str) -> list[Example]:

@@ -14,7 +14,7 @@ from harness.waiting import SCALE
 
 SDK = ROOT / "clients/go"
 MODULE = "rukun.invalid/rukun"
-PAGES = [PROGRAMS, "README.md", "docs/clients/go.md", *TABBED]
+PAGES = [PROGRAMS, "docs/clients/go.md", *TABBED]
 EXAMPLES = examples_of("go", *PAGES)
 FUZZ_TARGETS = sorted((name, str(path.parent.relative_to(SDK))) for path in SDK.rglob("*_test.go")
                       for name in re.findall(r"^func (Fuzz\w+)", path.read_text(), re.MULTILINE))

@@ -15,7 +15,7 @@ from harness.rukun_cluster import ROOT, Node
 SDK = ROOT / "clients/typescript"
 BUILD_TYPESCRIPT = ROOT / "tests/sdk/build-typescript"
 NODE_TYPES = ROOT / "node_modules/@types"
-PAGES = [PROGRAMS, "README.md", "clients/typescript/README.md", "docs/clients/typescript.md",
+PAGES = [PROGRAMS, "clients/typescript/README.md", "docs/clients/typescript.md",
          *TABBED]
 EXAMPLES = examples_of("ts", *PAGES)
 IMPORT = re.compile(r'^import [^;]*?"([^"]+)";', re.MULTILINE)
