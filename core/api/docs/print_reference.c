@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 /* clang-format off */
 static const char introduction[] =
@@ -25,6 +26,10 @@ static const char conventions[] =
     "## Conventions\n\n"
     "- A request body is a JSON object or a msgpack map. Unknown fields are rejected. Clients must\n"
     "  ignore unknown fields in responses.\n"
+    "- Each operation shows an example request, and then its response. An `ok` that its table omits\n"
+    "  is always true.\n"
+    "- A listing returns one page. Its response has the cursor `after`, except on the last page.\n"
+    "  Pass that as `after` to get the next page.\n"
     "- Strings are UTF-8 without NUL bytes, and their limits count bytes.\n"
     "- A value (type `any`) is also limited by the node's `--max-value-bytes`, 1 MiB by default.\n"
     "- A value is stored in the encoding that it arrived in, and is converted when it is read in the\n"
@@ -60,7 +65,11 @@ static const struct section {
     {"role", "Roles", "[Access control](../operations/access-control.md)"},
     {"audit", "Audit log", "[Access control](../operations/access-control.md)"},
 };
-enum { SECTION_COUNT = sizeof(sections) / sizeof(sections[0]), PATH_SIZE = 64 };
+enum {
+    SECTION_COUNT = sizeof(sections) / sizeof(sections[0]),
+    PATH_SIZE = 64,
+    REPEAT_MIN = 3, /* fewer fields are easier to read in place */
+};
 
 /* The operation that the row starts, if it belongs to the section; otherwise NULL. */
 static const struct rk_op_info *operation_in(const struct section *section,
@@ -78,16 +87,18 @@ static void print_contents(struct rk_buf *out)
     rk_buf_append_string(out,
                          "## Contents\n\n[Conventions](#conventions) and [common request "
                          "fields](#common-request-fields) apply to all operations.\n\n"
-                         "| Section | Operation | Purpose |\n|---|---|---|\n");
+                         "| Section | Operations |\n|---|---|\n");
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        const char *title = sections[i].title;
+        const char *before = " ";
+        rk_buf_printf(out, "| %s |", sections[i].title);
         for (const struct rk_doc *row = rk_docs; row->kind != RK_DOC_END; row++) {
             const struct rk_op_info *info = operation_in(&sections[i], row);
             if (info == NULL) continue;
-            rk_buf_printf(out, "| %s | [`%s`](#%s%s) | %s |\n", title, info->name,
-                          sections[i].area, info->name + info->area_size + 1, row->summary);
-            title = "";
+            rk_buf_printf(out, "%s[`%s`](#%s%s)", before, info->name, sections[i].area,
+                          info->name + info->area_size + 1);
+            before = ", ";
         }
+        rk_buf_append_string(out, " |\n");
     }
     rk_buf_append_string(out, "\n");
 }
@@ -224,13 +235,12 @@ static void print_request(struct rk_buf *out, enum rk_op op, struct rk_rules lis
                           const json_t *schema)
 {
     if (list.count == 0) {
-        rk_buf_append_string(out, "The request has no fields of its own.\n\n");
+        rk_buf_append_string(out, "The request has no fields of its own.\n");
         return;
     }
     rk_buf_append_string(out, "| Request field | Type | Default | Limits | Description "
                               "|\n|---|---|---|---|---|\n");
     print_request_rows(out, op, list, schema, "");
-    rk_buf_append_string(out, "\n");
 }
 
 static const json_t *resolve(const json_t *schemas, const json_t *schema)
@@ -240,24 +250,93 @@ static const json_t *resolve(const json_t *schemas, const json_t *schema)
                              : json_object_get(schemas, strrchr(reference, '/') + 1);
 }
 
-static void print_response_rows(struct rk_buf *out, const json_t *schemas,
-                                const json_t *schema, const char *prefix)
+/* Whether the field needs no row, because "Conventions" describes it. */
+static bool is_conventional(const char *name, const json_t *field, const char *text)
+{
+    return json_object_get(field, "contentEncoding") != NULL ||
+           (strcmp(name, "ok") == 0 && strcmp(text, "Always true.") == 0) ||
+           (strcmp(name, "after") == 0 && strstr(text, "Cursor for the next page") == text);
+}
+
+/* Appends an object for each field to `rows`. Its `prefix` names the arrays around the
+ * field, and its `row` is the text of the table from the field's own name on. */
+static void collect_response_rows(json_t *rows, const json_t *schemas, const json_t *schema,
+                                  const char *prefix)
 {
     const char *name;
     json_t *field;
     json_object_foreach(json_object_get(resolve(schemas, schema), "properties"), name,
                         field)
     {
-        if (json_object_get(field, "contentEncoding") != NULL)
-            continue; /* see Conventions */
         const char *text = json_string_value(json_object_get(field, "description"));
-        rk_buf_printf(out, "| `%s%s` | ", prefix, name);
-        print_type(out, field);
-        rk_buf_printf(out, " | %s |\n", text == NULL ? "" : text);
+        if (text == NULL) text = "";
+        if (is_conventional(name, field, text)) continue;
+        struct rk_buf row = {0};
+        rk_buf_printf(&row, "%s` | ", name);
+        print_type(&row, field);
+        rk_buf_printf(&row, " | %s |", text);
+        (void)json_array_append_new(rows,
+                                    json_pack("{s:s,s:s,s:s%}", "prefix", prefix, "name",
+                                              name, "row", row.data, row.size));
+        rk_buf_fini(&row);
         char inner[PATH_SIZE];
         (void)snprintf(inner, sizeof(inner), "%s%s[].", prefix, name);
-        print_response_rows(out, schemas, json_object_get(field, "items"), inner);
+        collect_response_rows(rows, schemas, json_object_get(field, "items"), inner);
     }
+}
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+/* How many rows from `first` on an earlier operation has described. `printed` maps each
+ * operation to the set of its rows. */
+static size_t longest_repeat(const char **operation, json_t *printed, const json_t *rows,
+                             size_t first)
+{
+    size_t longest = 0;
+    const char *name;
+    json_t *known;
+    json_object_foreach(printed, name, known)
+    {
+        size_t end = first;
+        while (end < json_array_size(rows) &&
+               json_object_get(known, text_of(json_array_get(rows, end), "row")) != NULL)
+            end++;
+        if (end - first <= longest) continue;
+        longest = end - first;
+        *operation = name;
+    }
+    return longest;
+}
+
+/* Adjacent fields that an earlier response also has share one row, which links to it. */
+static void print_response(struct rk_buf *out, json_t *printed, const char *operation,
+                           const json_t *rows)
+{
+    if (json_array_size(rows) == 0) return;
+    json_t *own = json_object();
+    rk_buf_append_string(out, "\n| Response field | Type | Description |\n|---|---|---|\n");
+    for (size_t i = 0; i < json_array_size(rows);) {
+        const char *earlier = NULL, *before = "| ";
+        size_t count = longest_repeat(&earlier, printed, rows, i);
+        if (earlier == NULL || count < REPEAT_MIN) {
+            const json_t *row = json_array_get(rows, i++);
+            rk_buf_printf(out, "| `%s%s\n", text_of(row, "prefix"), text_of(row, "row"));
+            (void)json_object_set_new(own, text_of(row, "row"), json_true());
+            continue;
+        }
+        for (size_t end = i + count; i < end; i++, before = ", ") {
+            const json_t *row = json_array_get(rows, i);
+            rk_buf_printf(out, "%s`%s%s`", before, text_of(row, "prefix"),
+                          text_of(row, "name"));
+        }
+        int area_size = (int)strcspn(earlier, ".");
+        rk_buf_printf(out, " | | As in [`%s`](#%.*s%s). |\n", earlier, area_size, earlier,
+                      earlier + area_size + 1);
+    }
+    (void)json_object_set_new(printed, operation, own);
 }
 
 static const json_t *json_body(const json_t *message)
@@ -265,8 +344,8 @@ static const json_t *json_body(const json_t *message)
     return json_object_get(json_object_get(message, "content"), "application/json");
 }
 
-static void print_operation(struct rk_buf *out, const json_t *schemas, const json_t *route,
-                            const struct rk_op_info *info)
+static void print_operation(struct rk_buf *out, json_t *printed, const json_t *schemas,
+                            const json_t *route, const struct rk_op_info *info)
 {
     const json_t *request = json_body(json_object_get(route, "requestBody"));
     const json_t *response =
@@ -275,15 +354,17 @@ static void print_operation(struct rk_buf *out, const json_t *schemas, const jso
     rk_buf_printf(out, "### %s\n\n", info->name);
     rk_markdown_paragraph(
         out, rk_slice_of(json_string_value(description), json_string_length(description)));
-    rk_buf_printf(out, "Example request and response:\n\n```http\nPOST %s\n\n", info->path);
+    rk_buf_printf(out, "```http\nPOST %s\n\n", info->path);
     rk_markdown_json(out, json_object_get(request, "example"));
     rk_buf_append_string(out, "\n```\n\n```json\n");
     rk_markdown_json(out, json_object_get(response, "example"));
     rk_buf_append_string(out, "\n```\n\n");
     print_request(out, info->op, (struct rk_rules){info->rules, info->rule_count},
                   resolve(schemas, json_object_get(request, "schema")));
-    rk_buf_append_string(out, "| Response field | Type | Description |\n|---|---|---|\n");
-    print_response_rows(out, schemas, json_object_get(response, "schema"), "");
+    json_t *rows = json_array();
+    collect_response_rows(rows, schemas, json_object_get(response, "schema"), "");
+    print_response(out, printed, info->name, rows);
+    json_decref(rows);
 }
 
 void rk_api_print_reference(struct rk_buf *out)
@@ -293,22 +374,23 @@ void rk_api_print_reference(struct rk_buf *out)
     const json_t *schemas =
         json_object_get(json_object_get(document, "components"), "schemas");
     const struct rk_doc *common = rk_doc_of_operation(RK_OP_NONE);
+    json_t *printed = json_object();
     rk_buf_append_string(out, introduction);
     print_contents(out);
     rk_buf_printf(out, "%s## %s\n\n", conventions, common->summary);
     rk_markdown_paragraph(out, rk_slice_of_string(common->text));
     print_request(out, RK_OP_NONE, rk_rules_call, json_object_get(schemas, "Call"));
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        rk_buf_printf(out, "%s## %s\n\nGuide: %s.\n", i == 0 ? "" : "\n", sections[i].title,
-                      sections[i].guide);
+        rk_buf_printf(out, "\n## %s\n\nGuide: %s.\n", sections[i].title, sections[i].guide);
         for (const struct rk_doc *row = rk_docs; row->kind != RK_DOC_END; row++) {
             const struct rk_op_info *info = operation_in(&sections[i], row);
             if (info == NULL) continue;
             rk_buf_append_string(out, "\n");
-            print_operation(out, schemas,
+            print_operation(out, printed, schemas,
                             json_object_get(json_object_get(paths, info->path), "post"),
                             info);
         }
     }
+    json_decref(printed);
     json_decref(document);
 }
