@@ -3,7 +3,7 @@
  * A set has one row for each member, numbered in the order of joining. A member's first
  * header is RK_HEADER_JOBSET, which names its row. The header stays on the message wherever
  * it goes, so a message is a member only while that row has its number.
- * docs/internals/job-sets.md has the rules. */
+ * core/state/jobsets/jobsets.h has the rules. */
 #ifndef RK_API_JOBSET_H
 #define RK_API_JOBSET_H
 

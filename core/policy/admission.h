@@ -2,7 +2,7 @@
  *
  * A caller describes what the request is for, how much it adds at most, and the state of
  * the account that it adds to. The policy is a pure function of these. The host keeps the
- * accounts of memory and disk, and the broker those of quotas. docs/internals/admission.md
+ * accounts of memory and disk, and the broker those of quotas. The end of this file
  * gives the reasons for the ceilings. */
 #ifndef RK_ADMISSION_ADMISSION_H
 #define RK_ADMISSION_ADMISSION_H
@@ -88,4 +88,78 @@ uint64_t rk_polls_share(uint64_t limit, uint64_t used);
 bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own);
 /* Whether a node that is short of memory may decode a request of this size. */
 bool rk_request_fits(uint64_t size, uint64_t value_size_max, uint64_t limit, uint64_t used);
+
+/* --- How a write is admitted
+ *
+ * A leader decides for each write whether it proceeds, waits or is rejected.
+ *
+ * `core/state/machine/growth.c` computes an upper bound on what a request adds,
+ * including copies, follow-ups and its stored response. `server/host/shard/resources`
+ * turns that into claims on memory and disk, and `server/broker/quotas` into claims on
+ * quotas. `core/policy` decides each claim, with the levels in `thresholds.h`.
+ *
+ * --- Claims
+ *
+ * A claim has a resource, an amount, a purpose and a standing. The policy looks up a
+ * ceiling for these:
+ *
+ * - The request proceeds if the measured use, the reservations and its amount fit.
+ * - It waits if only reservations are in the way. They are upper bounds, so they never
+ *   reject.
+ * - It also waits while spills or evictions free the resource, for at most 5 s or half
+ *   of its deadline.
+ * - Otherwise it is rejected with `full`.
+ *
+ * A retry of a request that is already in the log always proceeds. A write that removes
+ * as much as it adds needs no memory. A nack that would be rejected loses its `reason`
+ * instead. Later writes to a topic or cache stay behind one that waits.
+ *
+ * The leader's own entries are not admitted: expiry, spills, compactions and evictions.
+ *
+ * The standing keeps a reserve for those who did not cause a shortage:
+ *
+ * Standing | For messages | For records:
+ * - Much | Any other request | Any other owner
+ * - Little | The topic holds at most 1/256 of the memory limit of what the request adds,
+ *   or it is a relay destination without ready messages | The owner holds less than its
+ *   guarantee (server/host/shard/resources/account.h)
+ * - Last | Besides, almost no message is in memory, so nothing else could free any
+ *
+ * --- Ceilings
+ *
+ * The table in `core/policy/admission.c` has a ceiling for each resource, purpose and
+ * standing. Work that must not cause a level stops a margin before it, and work that
+ * relieves a level may go past it. The fullest member decides, and its use is scaled to
+ * the lowest limit.
+ *
+ * Publishes outlast what is neither a message nor evictable. New counters and entries of
+ * caches that never evict stop at `RK_BOOKKEEPING_END`, unless the operator has chosen
+ * such a cache's size. So do locks, settings, caches, controls and job sets, once they
+ * hold an eighth of the limit.
+ *
+ * Entries that are proposed and not applied may add 1/32 of the limit. Further requests
+ * wait, except small ones that free resources or take locks.
+ *
+ * A disk has levels instead of percentages:
+ *
+ * Level | Free space | Effect:
+ * - Low | Less than draining and the next snapshot need (docs/operations/sizing.md) |
+ *   Storing and moving are rejected with the standing much
+ * - Tight | The reserve plus a sixteenth of the disk, at most 128 MiB | Large requests
+ *   wait for compactions and snapshots. Storing is rejected, and so is draining with the
+ *   standing much.
+ * - Full | The reserve | Settings are rejected. So are results and progress reports
+ *   above 1 KiB, but they first wait for evictions and snapshots that are freeing space.
+ * - Exhausted | Half of the reserve | Locking is rejected
+ *
+ * An exhausted disk takes no spills, so a message that is loaded and then fails stays in
+ * memory. Once those exceed 1/8 of the memory limit, `pile.c` caps the messages in
+ * memory, and raises the cap ever more slowly. Only a delivery can show that a worker
+ * was fixed, so the cap cannot stop rising.
+ *
+ * Deleting data frees space only through a snapshot, so every level keeps space for the
+ * next one. The results of jobs and finished sets are evicted down to a quarter of the
+ * free space. The amount that the sizing formula (docs/operations/sizing.md) allows
+ * stays, unless the disk is full, or low with a backlog. */
+
 #endif

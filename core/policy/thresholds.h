@@ -1,6 +1,6 @@
 /* thresholds.h - every threshold of memory pressure, disk pressure and member health.
  *
- * docs/internals/admission.md gives the reasons. */
+ * admission.h gives the reasons. */
 #ifndef RK_POLICY_THRESHOLDS_H
 #define RK_POLICY_THRESHOLDS_H
 
@@ -60,4 +60,37 @@ enum {
     RK_DETECTION_UNITS = 3,
     RK_RECOVERY_UNITS_MAX = 24,
 };
+
+/* --- Shares of connections and waits
+ *
+ * A connection counts as 5 KiB, or 24 KiB with TLS. A waiting request counts as 2.5 KiB,
+ * and a watcher of a job or set as 9 or 18 KiB. A consume from several topics counts as
+ * 9 KiB, plus up to 3.5 KiB for each. Connections, lock waits and all other waits each
+ * have a share of the memory limit, which shrinks from a half to 1/32 as the node fills.
+ * The last share shrinks before publishes are rejected.
+ *
+ * Beyond the share, a client with fewer than 16 waiting requests can still use a common
+ * reserve. It holds one plain request per 64 KiB of the limit.
+ *
+ * --- Quota reserves
+ *
+ * Consumers must be able to drain a full quota, so these writes may use up to twice the
+ * limits:
+ *
+ * - An ack with follow-ups. It counts as the follow-ups under the prefix, less the acked
+ *   message. A pipeline whose first stage fills the quota keeps moving, while jobs that
+ *   keep multiplying stop. The quota never rejects an ack without net growth. If all
+ *   follow-ups go to empty topics, the ack may use three times the limits, so that an
+ *   early stage cannot block the later ones.
+ * - A write with `use_reserve`. New job sets stop at 1.75 times the limits, to leave
+ *   space for their jobs. On an empty topic, the first open set may use 2.5 times the
+ *   limits, and any set's jobs three times.
+ * - Copies for a subscriber under the publisher's own quota.
+ * - One relayed message for an empty topic, if its source has a quota. That topic's
+ *   consumers then keep working. Within one quota, the message can have any size, until
+ *   the usage is 3.25 times the limits.
+ *
+ * Workers also need locks, so an acquire is judged against the usage of locks alone.
+ * Locks still count when other writes are judged. */
+
 #endif

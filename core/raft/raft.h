@@ -483,4 +483,68 @@ rk_raft_conf_change_encode(struct rk_buf *out, const struct rk_raft_conf_change 
 /* out->context points into data. RK_EPROTO. */
 RK_MUST_CHECK enum rk_status rk_raft_conf_change_decode(struct rk_raft_conf_change *out,
                                                         struct rk_slice data);
+
+/* --- Raft invariants
+ *
+ * `core/raft` and `server/host` must uphold these rules. Assertions stay enabled in
+ * production. Invalid input from disks, peers and clients returns an error status
+ * instead.
+ *
+ * Each rule names some of its mutants (docs/internals/testing.md). Search for
+ * `RK_MUTANT(name)` to find the code that enforces it. The unit tests are in
+ * `tests/unit/raft`, and `tests/model/script` runs scripted scenarios and the traces of
+ * etcd-io/raft (tests/model/script/README.md).
+ *
+ * 1. Term and vote are durable first. A node syncs them before it responds, and before
+ *    it counts its own vote (`vote_before_durable`, `lead_before_durable`,
+ *    `second_vote`).
+ * 2. Entries are durable before they count, on followers and on the leader
+ *    (`ack_before_durable`, `leader_counts_undurable`).
+ * 3. Only the current term commits by counting. Earlier entries commit with an entry of
+ *    the leader's term (`commit_older_terms`).
+ * 4. A new leader waits for its no-op. Until that is committed, it serves no reads or
+ *    keepalives, expires no leases and changes no membership (`read_before_noop`,
+ *    `expiry_before_noop`).
+ * 5. A follower commits only the entries that an append has matched
+ *    (`follower_commit_unverified`).
+ * 6. Truncation requires a conflict. If the leader contradicts a committed entry, which
+ *    takes lost data on another node, the follower exits (`truncate_committed`,
+ *    `conflict_kept`).
+ * 7. A write completion applies to one index and term. It marks nothing as durable if
+ *    those entries have been replaced (`stale_completion`).
+ * 8. Heartbeats carry min(match, commit) (`heartbeat_commit_unchecked`).
+ * 9. A vote lasts for the whole term, also after stepping down
+ *    (`vote_cleared_on_stepdown`).
+ * 10. A pre-vote changes neither the voter's term nor its vote (`prevote_changes_term`).
+ * 11. A leader without a quorum steps down. Voters that hear from a leader ignore
+ *     candidates, and vote early only with their own evidence that it is down
+ *     (`no_check_quorum`, `no_vote_lease`, `early_without_evidence`).
+ * 12. Leadership transfers only to a voter that has caught up (`transfer_too_early`).
+ * 13. A ReadIndex request needs its own quorum round, and is served only after its index
+ *     is applied. A retry keeps its ID, which is safe because newer reads never join it
+ *     and heartbeats carry the round's number (`read_without_quorum`,
+ *     `read_round_unchecked`, `read_before_apply`).
+ * 14. Raft confirms reads without a clock. The host adds a read lease
+ *     (docs/internals/request-path.md) for caches, which a new leader waits out before
+ *     it acknowledges a cache write (`read_lease_outlasts_hold`).
+ * 15. One membership change at a time. New nodes join as learners, which neither count
+ *     nor campaign. Node numbers are never reused. No change leaves a group without a
+ *     working majority (docs/internals/decisions/consensus.md) (`two_changes_at_once`,
+ *     `learner_counts`, `number_reused`).
+ * 16. Snapshots are complete and never regress. They include membership, idempotency
+ *     records and eviction order (`members_not_in_snapshot`, `answers_not_in_snapshot`).
+ * 17. A snapshot and its directory are synced before the WAL marks it and drops entries
+ *     (`snapshot_not_synced`, `snapshot_name_not_synced`).
+ * 18. Corruption is not a torn tail. A node with corrupt or lost data neither votes nor
+ *     campaigns. One whose log has lost its end counts only when all voters agree
+ *     (docs/internals/decisions/consensus.md) (`damage_is_torn_tail`,
+ *     `empty_disk_votes`, `outdated_votes`).
+ * 19. A failed WAL write or sync is fatal. Writes that add data are rejected before the
+ *     disk is full (`write_error_ignored`, `full_ignored`).
+ * 20. A leader with a hung disk steps down. Elections wait for slow disks instead: the
+ *     election timer pauses until the node's vote is durable, and a candidate that no
+ *     voter has rejected waits for three election timeouts (`leads_with_stuck_disk`).
+ * 21. Uncommitted entries, appends in flight and pending reads have limits, and frames
+ *     from non-members are dropped (`uncommitted_unbounded`, `strangers_heard`). */
+
 #endif

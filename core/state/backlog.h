@@ -90,7 +90,7 @@ RK_MUST_CHECK enum rk_status rk_machine_discard_page(
 bool rk_machine_segment_page(const struct rk_machine *machine, uint64_t number, uint32_t at,
                              struct rk_page_id *out);
 
-/* --- lost pages; see docs/internals/backlog.md */
+/* --- lost pages; see the end of this file */
 
 /* The entries up to the index `until` may have had other results when they were first
  * applied. The machine then errs toward duplicates: new objects get IDs that no logged ack
@@ -189,4 +189,47 @@ bool rk_machine_sparse_segment(const struct rk_machine *machine, uint64_t slack,
 /* Appends an encoded internal.compact. It moves the messages of the segment back into
  * memory, which removes the segment. Later spills put them into new ones. */
 void rk_compact_request(uint64_t number, struct rk_buf *out);
+
+/* --- Lost pages
+ *
+ * If a segment stays corrupt for five election timeouts, the leader reads each of its
+ * pages, and asks all members for those that it cannot read. Every member that is not
+ * being removed must respond, because one that is down may have the page.
+ *
+ * The leader then proposes `internal.salvage` with the pages that no member has. That
+ * entry thaws the messages in all other pages. If any message remains, it marks the
+ * segment as lost:
+ *
+ * - The mark is replicated state. A request that needs one of the messages fails with
+ *   `corrupt` on every node, whatever its disk holds. A batch ends before the first such
+ *   message.
+ * - The messages keep their index, so they still count, expire, and block their ordering
+ *   groups. `queue.discard_lost`, a delete, a purge or a drop removes them.
+ * - Backups and snapshot transfers do not need the file, and compaction skips it.
+ * - Nodes keep looking for a valid file. When the leader has read one, it removes the
+ *   mark with another `internal.salvage`.
+ *
+ * --- An entry that already waits
+ *
+ * The entry that waits for a page comes before the salvage in the log. The salvage
+ * therefore names that entry and the number of thaws after which it stopped. From that
+ * point on, the listed pages count as lost. A node passes a committed salvage to its
+ * machine in advance (`rk_machine_foresee`).
+ *
+ * Situation | What keeps the replicas equal:
+ * - The salvage is not committed yet | A node that has found it in its log holds the
+ *   affected entry. The leader does so from its proposal on.
+ * - The page is readable again during a replay | A node searches its log for salvages
+ *   once after a start. No snapshot is taken between the affected entry and the salvage.
+ * - A node applied the entry with the page before it saw the salvage | It stops at the
+ *   salvage, and replaces its state with a peer's snapshot.
+ * - A node may have applied the entry before the page went bad | The salvage says so,
+ *   and all machines diverge from that entry up to the salvage.
+ *
+ * The last case arises if the entry was in a member's log at its start. Clients may then
+ * have seen results that the replay cannot reproduce, so later entries could name the
+ * wrong objects. A diverged machine errs toward duplicates. New objects get IDs that no
+ * logged ack names, limits and unique keys reject no publish, and no outbox is trimmed.
+ * `rukund recover` does the same after a gap in a log. */
+
 #endif

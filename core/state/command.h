@@ -35,4 +35,46 @@ void rk_command_encode(struct rk_buf *out, const struct rk_command *command);
 /* RK_EPROTO malformed, RK_EUNSUPPORTED a newer version. Slices point into bytes. */
 RK_MUST_CHECK enum rk_status rk_command_decode(struct rk_command *out,
                                                struct rk_slice bytes);
+
+/* --- Stored form of a command
+ *
+ * The data of a state machine entry is a command (`core/state/command.h`):
+ *
+ * Type | Field:
+ * - u8 | Version: 4 with a fingerprint, 3 with an owner, 2 if any flag is set, otherwise
+ *   1
+ * - blob | Client ID
+ * - varint | Sequence number of the request
+ * - varint | First unanswered sequence number
+ * - varint | Timestamp in group time
+ * - varint | Deadline in group time (0: none)
+ * - varint | Number of the node that holds the client's connection (`home`, 0: none)
+ * - u8 | Flags, from version 2. 1: retain the response as for an `Idempotency-Key`. 2:
+ *   the request's fencing token belonged to a held lock.
+ * - blob | Owner (server/host/shard/resources/account.h), from version 3: `p` and a
+ *   quota prefix, or `t` and a token name
+ * - u32 | Fingerprint of a request with an `Idempotency-Key`
+ *   (`core/api/log/fingerprint.h`), from version 4. Its stored response keeps it.
+ * - blob | Request
+ *
+ * Version 2 appears only in groups at machine version 2 or later, version 3 from 11, and
+ * version 4 from 23. From machine version 6, the field `number` of `lock.acquire` holds
+ * the owner's scope. Only nodes can set it.
+ *
+ * --- Schedule firings
+ *
+ * The `value` of `internal.schedule_advance` is a sequence of `varint schedule ID,
+ * varint revision, varint next firing time, varint count`, each followed by `count`
+ * varint times that were delivered. From machine version 13, 256 can be added to
+ * `count`. One byte per time then follows: 1 if `overlap` dropped the firing. A firing's
+ * message has the origin source `0xff` plus the schedule's ID in decimal. Its stream is
+ * the history in which the schedule was created, and its sequence number is the
+ * scheduled time.
+ *
+ * --- Salvages
+ *
+ * The `value` of `internal.salvage` is `varint index of the affected entry` (0: none),
+ * `varint thaws, u8 may diverge`, and 128 bytes with one bit for each lost page
+ * (core/state/backlog.h). */
+
 #endif

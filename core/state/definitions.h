@@ -62,4 +62,16 @@ uint32_t rk_definitions_count(const struct rk_machine *machine,
                               enum rk_definition_kind kind);
 /* A value that changes whenever the table does. */
 uint64_t rk_definitions_revision(const struct rk_machine *machine);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Definition (kind 49) | 9 | `u8 kind, blob topic, varint version, varint index of
+ *   creation, varint created, blob value`. The value is JSON for an SQS queue (kind 1),
+ *   its move tasks (2) and an SNS topic (3). For the copy of a queue's topic settings
+ *   (4), it is a `queue.configure` request (core/api/log/request_log.c). */
+
 #endif

@@ -23,4 +23,14 @@ struct rk_periods rk_machine_periods(const struct rk_machine *machine, struct rk
 uint64_t rk_machine_owner_limiter_bytes(const struct rk_machine *machine, uint64_t owner);
 uint64_t rk_machine_limiter_bytes(const struct rk_machine *machine);
 uint64_t rk_machine_limiter_count(const struct rk_machine *machine);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Rate limiter (kind 57) | 24 | `blob name, varint token`, then for up to four periods
+ *   `varint per_ms, varint used, varint taken, varint full` */
+
 #endif

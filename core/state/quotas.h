@@ -43,4 +43,14 @@ int32_t rk_quota_rules_match(const struct rk_quota_rules *rules, struct rk_slice
 /* Makes the machine count its usage under these prefixes, and does a short step of that.
  * True: another step has work to do. With empty rules, the machine counts nothing. */
 bool rk_machine_count_usage(struct rk_machine *machine, const struct rk_quota_rules *rules);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Quota (kind 48) | 8 | `blob prefix, varint bytes_max, varint objects_max`. Usage is
+ *   not stored. */
+
 #endif

@@ -52,4 +52,15 @@ rk_machine_routes_cycle(const struct rk_machine *machine, struct rk_slice topic,
 bool rk_machine_has_backup_hold(const struct rk_machine *machine);
 /* The calendar time at which the last backup was complete, or 0. */
 uint64_t rk_machine_last_backup(const struct rk_machine *machine);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Topic with routes (kind 43) | 8 | `blob topic, varint version, blob dead_topic`
+ * - Subscription (kind 44) | 8 | `varint ID of its record of kind 43, blob destination,
+ *   varint created, u8 encoding, blob filter` */
+
 #endif

@@ -107,4 +107,26 @@ const struct rk_schedule *rk_schedules_take(const struct rk_machine *machine, ui
  * An ID that does not exist any more is ignored. */
 void rk_schedules_release(const struct rk_machine *machine, uint64_t id,
                           uint64_t not_before);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Schedule (kind 46) | 8 | `blob name, varint history, varint revision, varint since,
+ *   varint next, varint interval, blob cron, blob zone, blob topic, blob message, u8
+ *   missed, u8 overlap, u8 paused, varint last, varint fired`. `next` is 0 until the
+ *   first firing time after `since` is logged. The message has the form of request
+ *   (core/api/log/request_log.c) version 3.
+ * - Schedule (kind 46), trailing fields | 12 | `varint former since, u8 open`, then up
+ *   to four pairs `varint from, varint until`: the periods in which a cron schedule has
+ *   fired. `former since` is the latest `since` that a step back of the calendar
+ *   replaced. Absent if there is neither.
+ * - Schedule | 24 | Flag 8, and after `skipped` a deferred step back: `varint before,
+ *   varint after, varint group time`
+ *
+ * From machine version 13, a schedule's `paused` byte has bit 1 if `varint skipped`
+ * follows `fired`, and bit 2 if it is blocked. */
+
 #endif

@@ -46,4 +46,22 @@ bool rk_machine_role(const struct rk_machine *machine, struct rk_slice name,
 uint64_t rk_machine_rights_version(const struct rk_machine *machine);
 /* No change after this log index has taken access away from a client. */
 uint64_t rk_machine_restricted_index(const struct rk_machine *machine);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Token (kind 40) | 4 | `blob name, blob role, varint created, varint rotated, varint
+ *   TTL, varint expires, varint secret number, 32 bytes SHA-256, blob limits, varint
+ *   until`. If `until` is not 0, the 32-byte hash of the previous secret follows, which
+ *   is valid until then.
+ * - Role (kind 41) | 4 | `blob name, blob rules`, with one nested blob per rule
+ * - Audit entry (kind 42) | 4 | `varint time, varint operation, blob token, blob name,
+ *   blob source address`
+ * - Token (kind 40), trailing fields | 6 | `varint`: the log index of its creation, if
+ *   it was created at this version or later
+ * - Audit entry | 26 | If either is set: `blob tenant, blob group` */
+
 #endif

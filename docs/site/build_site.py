@@ -1,7 +1,9 @@
 """Builds the manual as a site with search, in build/site. `./dev docs` runs this.
 
 The pages are copied to build/site-source, where they are converted and the references of the SDKs
-are added. MkDocs then fails on any warning, such as one about a missing page."""
+and the CLI are added. MkDocs then fails on any warning, such as one about a missing page.
+
+The argument is the path of the CLI."""
 
 import ast
 import json
@@ -74,6 +76,11 @@ def typescript_reference() -> str:
         env=os.environ | {"NODE_PATH": "/usr/share/nodejs"}, text=True)
 
 
+def cli_reference(cli: str) -> str:
+    text = subprocess.check_output([cli, "man", "--markdown"], text=True)
+    return pages.convert(text, "docs/reference/cli.md", place_of)
+
+
 def navigation(index: str, references: dict[str, str]) -> list[object]:
     """The sections of the index page, each with the pages in its list."""
     sections: list[object] = [{"Home": "README.md"}, {"Quick start": ROOT_PAGES["README.md"]},
@@ -81,11 +88,12 @@ def navigation(index: str, references: dict[str, str]) -> list[object]:
     for section in index.split("\n## ")[1:]:
         rows = re.findall(r"^- \[(.*?)\]\((.*?)\)$", section, re.MULTILINE)
         sections.append({section.partition("\n")[0]: [{title: page} for title, page in rows]})
-    sections.insert(-1, {"SDK references": [{title: page} for title, page in references.items()]})
+    sections.insert(-1, {"SDK and CLI references": [{title: page}
+                                                    for title, page in references.items()]})
     return sections
 
 
-def write_sources(docs: pathlib.Path) -> list[object]:
+def write_sources(docs: pathlib.Path, cli: str) -> list[object]:
     """Returns the navigation."""
     shutil.copytree(ROOT / "docs", docs,
                     ignore=shutil.ignore_patterns("__pycache__", HERE.name))
@@ -105,7 +113,8 @@ def write_sources(docs: pathlib.Path) -> list[object]:
                         ("Go", go_reference.page(ROOT / "clients/go")),
                         ("TypeScript", typescript_reference()),
                         ("C", c_reference.page(ROOT / "clients/c/include")),
-                        ("Lua", lua_reference.page(ROOT / "bindings/lua/rukun"))):
+                        ("Lua", lua_reference.page(ROOT / "bindings/lua/rukun")),
+                        ("CLI", cli_reference(cli))):
         references[title] = f"reference/{title.lower()}.md"
         (docs / references[title]).write_text(text)
     return navigation((docs / "README.md").read_text(), references)
@@ -113,7 +122,7 @@ def write_sources(docs: pathlib.Path) -> list[object]:
 
 def main() -> int:
     shutil.rmtree(WORK, ignore_errors=True)
-    nav = write_sources(WORK / "docs")
+    nav = write_sources(WORK / "docs", sys.argv[1])
     settings = {"site_dir": str(ROOT / "build/site"), "nav": nav}
     (WORK / "mkdocs.yml").write_text((HERE / "mkdocs.yml").read_text() + "".join(
         f"{name}: {json.dumps(value)}\n" for name, value in settings.items()))

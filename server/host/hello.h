@@ -41,4 +41,37 @@ void rk_host_duplicate_encode(const struct rk_host *host, const char *name,
  * can be fatal. */
 void rk_host_duplicate_receive(struct rk_host *host, const struct rk_host_hello *from,
                                struct rk_slice evidence);
+
+/* --- Hello
+ *
+ * The first frame on a connection is the hello:
+ *
+ * Type | Field:
+ * - u32 | Magic, `0x4c504b52` ("RKPL")
+ * - u8 | Version, 1
+ * - u8 | Link
+ * - blob | Configured cluster name, which may be empty
+ * - blob | Sender's name
+ * - blob | Receiver's name
+ * - blob | Sender's `--engine`
+ * - u64, u64 | Sender's cluster ID if the receiver is a member of it, and otherwise 0.
+ * - u64 | Sender's process ID (host/node/incumbent.h).
+ *
+ * The receiver sends nothing on this connection but its response: `u8 code, blob text,
+ * u64 process ID`. All that follows the text is sent only in response to a valid hello.
+ *
+ * Code | Meaning:
+ * - 0 | Accepted. The sender may now send frames. The connection replaces any other of
+ *   that peer and link.
+ * - 2 | Pending. A second response follows.
+ * - 3 | Rejected as a duplicate. The member's `u64 disk ID, varint log position` follow.
+ * - Any other | Rejected. The text gives the reason.
+ *
+ * The magic and version have the same offsets in every version. A hello with another
+ * version, or without a process ID (docs/internals/formats.md), is rejected.
+ *
+ * A rejected hello with another cluster's ID is a *claim*, and so is a frame of another
+ * cluster with a number in `to`. A cluster of one stops serving
+ * (docs/operations/running-nodes.md) while claims keep arriving. */
+
 #endif

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.embedded("messages are in Redis")
 
 LIMIT = 64 << 20  # the lowest that a node accepts
 SMALL = ["--memory-bytes", str(LIMIT)]
-DISK_CONSTANT = (136 << 20) + LIMIT // 2  # see docs/internals/resource-accounting.md
+DISK_CONSTANT = (136 << 20) + LIMIT // 2  # see docs/operations/sizing.md
 LOG_CONSTANT = 256 << 20  # for the write-ahead log and the snapshots
 
 

@@ -1,5 +1,12 @@
 -- The connection state of a rukun.resty client, and the cluster that it belongs to. The rules are
--- those of docs/internals/client-connections.md, applied to the responses of calls.
+-- those of clients/c/src/topology/topology.h, applied to the responses of calls.
+--
+-- Without a handshake:
+--
+-- HTTP has no handshake, so every request names the client's cluster in the `Rukun-Cluster`
+-- header. A node of another cluster rejects it, and the response header has the evidence for a
+-- switch. The client leaves a node by starting a new connection pool for its address, and learns
+-- of a larger cluster only from its calls.
 
 local ngx = ngx
 local now = require("rukun.resty_leases").now

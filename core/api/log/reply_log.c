@@ -6,11 +6,21 @@
  *
  * In version 2, a list states how many parts its lines have, so that lines can grow. It is
  * written only if a line has a value that version 1 lacks. */
+
 #include "api/reply_shapes_private.h"
 #include "base/assert.h"
 
 #include <stddef.h>
 #include <stdio.h>
+
+/* --- Response
+ *
+ * Idempotency records and forwarded calls store a response as `u8 version, u8 operation,
+ * zigzag status, varint parts`, followed by the parts whose bits are set.
+ * `core/api/reply_shapes_private.h` lists the parts. In version 2, each list starts with
+ * the number of parts in its lines. A response is written as version 2 only if a line
+ * has a value that version 1 lacks, such as the tenant of a delivery. Part 63 is a
+ * second `varint parts` with its parts, and also needs version 2. */
 
 enum { LOG_VERSION = 2, LINES_MAX = 65536 };
 

@@ -1,10 +1,52 @@
-/* The form of requests in logs and on peer links; docs/internals/storage-format.md
+/* The form of requests in logs and on peer links; the next comment
  * specifies it. Version 2 differs only in that its field sets have several words. It is
  * written only for a request with a field numbered 64 or higher, so older nodes can read
  * all others. Version 3 adds a second byte of parts to each message, and is likewise
  * written only for a request that needs it. */
+
 #include "api/contracts/outbox.h"
 #include "api/request_parts.h"
+
+/* --- Request
+ *
+ * A request has the same encoding in a command and in a forwarded call.
+ * `core/api/operations.def` and `fields.def` give the numbers of operations and fields.
+ *
+ * Type | Field:
+ * - u8 | Version: 3 if a message has a tenant, topic or origin. Otherwise 2 if the
+ *   request has a field numbered 64 or higher, and else 1.
+ * - u8 | Operation number
+ * - u8 | Flags. 1: the plural form was used. 2: some fields hold defaults.
+ * - varint | Number of words, from version 2. It is at least 2 in version 2. Version 1
+ *   has one word.
+ * - varints | For each word: the fields that follow, then, with flag 2, those of them
+ *   that hold a default. Field `n` is bit `n % 64` of word `n / 64`. If there are
+ *   several words, the last has at least one field.
+ * - values | The fields, in the order of their numbers
+ *
+ * Kind of field | Encoding:
+ * - Text | blob
+ * - Unsigned number, signed number | varint, zigzag varint
+ * - Boolean, one of several words | u8
+ * - Value | `u8 encoding, blob`
+ * - List | `varint count`, then the items
+ * - Message in a list | `u8 parts`, the value, then each optional part whose bit is set.
+ *   Version 3 appends a second `u8 parts` and its parts: 1 `blob tenant`, 2 `blob
+ *   topic`, 16 `blob job set`, 4 `blob source, varint stream, varint seq`, 8 a dead
+ *   letter, 32 `unique.replace` with `varint delay_max_ms`.
+ * - Next step of a job set | One message in the form of version 3
+ * - Cache entry in a list | `blob key`, the value, `varint TTL, varint soft TTL`, the
+ *   list of tags
+ *
+ * Defaults other than zero are stored, so changing a default does not change old
+ * entries. A single `id`, `key` or `resource` is stored as a list of one item if the
+ * operation has a plural form.
+ *
+ * A request is always written in the lowest version that can hold it, and every release
+ * can read version 1. Each later field has a minimum machine version. A node accepts the
+ * field from a client only once the affected groups have that version, so it never
+ * reaches a node that cannot read it. A reader treats an unknown operation or field like
+ * a newer format version. */
 
 enum { FLAG_BULK = 1, FLAG_DEFAULTED = 2 };
 

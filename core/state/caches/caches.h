@@ -433,4 +433,48 @@ extern const struct rk_object_class rk_cache_classes[], rk_sweep_classes[],
 void rk_cache_relocate(struct rk_relocation *move, struct rk_object *object);
 void rk_entry_relocate(struct rk_relocation *move, struct rk_object *object);
 void rk_cache_sweeps_relink(struct rk_entry *to, const struct rk_entry *from);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Cache (kind 30), trailing fields | 3 | Optional `varint purged` after `mark`, which
+ *   is then always present. Entries with an order up to that value count as deleted and
+ *   await removal.
+ * - Unfinished invalidation by prefix (kind 33) | 4 | `varint cache, varint index,
+ *   varint count, varint order, u8 queue, varint seq, blob client, blob prefix`. Entries
+ *   with the prefix and a version below `index` count as deleted. The scan has reached
+ *   `order` in `queue` and removed `count` entries. A pending response may wait for it.
+ * - Cache (kind 30), trailing fields | 20 | Optional `blob prefixes` after `purged`,
+ *   which is then always present. It has up to 128 invalidations in 8 KiB, oldest first:
+ *   `u64 index, u16 size, prefix`. A fill token for a key with the prefix is invalid if
+ *   its index is lower.
+ * - Cache (kind 30), trailing fields | 21 | Optional `u8 indexing` after `prefixes`,
+ *   which is then always present and may be empty. 1: an invalidation is building the
+ *   cache's ordered index. 2: the index is complete. A restore rebuilds the index.
+ * - Unfinished invalidation (kind 33), trailing fields | 21 | Optional `u8 walk, blob
+ *   after`. 1: the scan also builds the index. 2: it follows the index, and has reached
+ *   the key `after`.
+ * - Cache | 24 | Flag 128 in the policy: `cache.configure` has set it
+ * - Cache entry, invalidation | 24 | Queue 2: counters
+ * - Cache tag (kind 34) | 25 | `varint cache, varint order, varint index, varint time,
+ *   blob name`. The index and time of its invalidation are 0 while it is valid. Entries
+ *   with an invalidated tag count as deleted, and its timer removes them. The name then
+ *   belongs to a new record.
+ * - Cache entry | 25 | If it has tags: `varint order, varint count`, then the `varint`
+ *   ID of each
+ * - Cache | 25 | After `indexing`, the latest invalidated tags: `varint count`, then
+ *   `varint index, u64 hash` each
+ * - Removals (kind 35) | 26 | `varint count`, then `varint cache, u64 hash, varint
+ *   floor, varint index` for each of a group's last 4,096 removed keys and invalidated
+ *   tags, oldest first. A tag's hash has the top bit set.
+ * - Cache | 26 | The list of invalidated tags is empty. If it has added to the record of
+ *   kind 35: `varint` highest floor, `u8` count of invalidations, and the hashed floors
+ *   of tags, encoded like those of keys
+ *
+ * The policy of a cache (kind 30) is 0 (`s3fifo`), 1 (`lru`) or, from machine version 7,
+ * 2 (`none`). */
+
 #endif

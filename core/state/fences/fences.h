@@ -65,4 +65,14 @@ struct rk_slice rk_fence_subject(const struct rk_fence *fence, struct rk_slice *
 uint64_t rk_fence_highest(const struct rk_fence *fence);
 
 extern const struct rk_object_class rk_fence_classes[];
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Fencing token (kind 32), trailing fields | 2 | `varint used`: the group time of its
+ *   last use */
+
 #endif

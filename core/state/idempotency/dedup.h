@@ -209,4 +209,30 @@ RK_MUST_CHECK enum rk_status rk_dedup_retire(struct rk_machine *machine,
 /* Defragmentation: see rk_object_class.relocate. */
 void rk_client_relocate(struct rk_relocation *move, struct rk_object *object);
 void rk_answer_relocate(struct rk_relocation *move, struct rk_object *object);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Client (kind 2), trailing fields | 2 | `varint until`: the group time after which
+ *   none of its requests can arrive
+ * - Idempotency record (kind 3), trailing fields | 2 | `varint until, u8 kept` (1:
+ *   retained for an hour after its last use)
+ * - Archive of responses; 5 for those with an `Idempotency-Key` (kind 4, 5) | 11 | `blob
+ *   topic, u8 kind, blob owner, varint opened, varint until`, then for each response a
+ *   16-byte digest of its request ID and `blob response`. `until` is 0 after the topic
+ *   was dropped.
+ * - Pack of a client's responses (kind 6) | 11 | `varint ID of the client, varint last
+ *   seq, varint until, blob responses`. Each has `varint seq minus the previous one,
+ *   blob response`.
+ * - Client (kind 2), session, trailing fields | 11 | `blob owner`, if there is one. A
+ *   session's `u8` then precedes it, and is 0 while it is open.
+ * - Pending response | 23 | `u32 fingerprint` at the end
+ *
+ * Client and idempotency records that were created at machine version 1 have no trailing
+ * fields, even in later snapshots. From machine version 11, a stored response lists
+ * deliveries without their contents. */
+
 #endif

@@ -2,7 +2,7 @@
  *
  * A set has one row for each member, in pages. Its counts are derived from the rows, so a
  * job cannot count twice. The queues call this module through struct rk_set_hooks.
- * docs/internals/job-sets.md has the rules. Every status can be RK_ENOMEM. */
+ * The end of this file has the rules. Every status can be RK_ENOMEM. */
 #ifndef RK_STATE_JOBSETS_H
 #define RK_STATE_JOBSETS_H
 
@@ -366,4 +366,154 @@ extern const struct rk_set_hooks rk_jobset_hooks;
 extern const struct rk_op_handler rk_jobset_handlers[], rk_jobset_read_handlers[];
 extern const struct rk_object_class rk_jobset_classes[], rk_set_row_classes[],
     rk_set_key_classes[], rk_set_marker_classes[];
+
+/* --- Job sets
+ *
+ * Both engines follow these rules for job sets (docs/concepts/job-sets.md). Redis has
+ * its own layout (docs/internals/redis-layout.md).
+ *
+ * --- Rows
+ *
+ * A set lives in the Raft group of its topic. It has one row for each member, in the
+ * order of joining. A row holds the message number, the index in the creator's list, the
+ * state, and the result or failure reason. The counts are derived from the rows, and
+ * only a set that has succeeded loses them.
+ *
+ * A member's first header is hidden. It names the set, its incarnation and the row, and
+ * stays on the message wherever that goes. A message is a member only while that row has
+ * its number. Copies and messages of an earlier set with the same name therefore never
+ * count.
+ *
+ * The log entry that ends a job also changes its row:
+ *
+ * From | To | Cause:
+ * - `pending` | `done` | An ack. Its follow-ups join first, so the set cannot complete
+ *   without them.
+ * - `pending` | `dead` | The job becomes a dead letter.
+ * - `pending` | `removed` | A delete, a TTL, a purge, a lost page, or the set's
+ *   cancellation or expiry
+ * - `dead` | `done` | A late ack of the original delivery
+ * - `dead` | `pending` | The message returns to the topic by a redrive or a refund. The
+ *   row takes its number.
+ *
+ * Consuming, deleting or purging a dead letter leaves its row `dead`. The dead rows of a
+ * cancelled or expired set never change.
+ *
+ * --- Next steps
+ *
+ * When a step is due, the same entry moves it from the set to the topic's outbox. The
+ * relay then delivers it exactly once. The set has reserved the memory for that entry,
+ * so the last ack succeeds on a full node.
+ *
+ * --- Adding jobs
+ *
+ * A publish with `jobset_offset` succeeds only if the offset equals the set's `added`. A
+ * creator can therefore resume at any time, without a deduplication window.
+ *
+ * With `jobset_keys`, the set stores a 128-bit hash of each key with its row, and treats
+ * a known key as a duplicate. The offset is then a lower bound, which detects lost
+ * writes. A set is `keyed` while it is open and no job has joined by position alone. The
+ * seal frees the keys in steps, and stores the creator's `digest`. A migration between
+ * engines drops the keys, so an open set then resumes by position.
+ *
+ * With `jobset_hashes`, a row also stores a 64-bit hash. Only SDKs compare them, to
+ * check a job's repeated submit (docs/concepts/job-sets.md).
+ *
+ * A follow-up with `jobset` is stored directly in the topic, regardless of
+ * `messages_max` and `bytes_max`.
+ *
+ * --- Removal
+ *
+ * Cancellation and expiry end the set at once, and remove up to 4,096 pending jobs per
+ * entry. A consume that meets one of the remaining jobs removes it instead of delivering
+ * it. `on_abort` follows the last removal.
+ *
+ * A dead letter that is redriven after its set was deleted runs as a plain job, and an
+ * ack that adds a follow-up to that set fails with `not_found`. `queue.drop` deletes the
+ * sets of its topic and publishes no step.
+ *
+ * --- Retention
+ *
+ * An ended set is deleted after its `keep_ms`, with three exceptions:
+ *
+ * - `jobset.retain`. The set stays until that time has passed, unless `jobset.cancel`
+ *   has set a new `keep_ms`, or the only owner is `*`.
+ * - Dead letters. A complete set stays while a dead row has a letter.
+ * - Unacked steps. The set waits up to 30 days for the notice
+ *   (docs/internals/dead-letters.md) that a step has ended.
+ *
+ * A successful set whose steps are finished is spare, unless it is retained.
+ * `internal.sets_reclaim` *shrinks* the oldest spare sets by freeing their rows, or
+ * deletes the oldest sets, shrunk ones first.
+ *
+ * `core/policy/finished_sets.def` has the rules of eviction (docs/concepts/job-sets.md),
+ * which the node, the quotas and the Redis scripts share.
+ *
+ * Limit | Capacity | Eviction starts:
+ * - A quota | `bytes_max` | When a write does not fit
+ * - A node | `RK_HIGH` | From `RK_NEAR_HIGH`, or when a write does not fit
+ * - A Redis master | `maxmemory` less 4 MiB, but at least a tenth | From 90%
+ *
+ * --- Markers
+ *
+ * A set that is evicted before its `keep_ms` ends leaves a marker: 64 bits of a hash of
+ * its name, and the time at which the name is free. Until then, `jobset.open` of that
+ * name fails with `gone`.
+ *
+ * --- Names
+ *
+ * After `keep_ms`, `jobset.open` replaces an ended set, unless an unfinished job retains
+ * it. A retained set lists up to 1,024 owners that are job IDs. Before each
+ * `jobset.open`, the broker reads that list with `internal.set_owners`, and releases the
+ * set for each job that has ended.
+ *
+ * --- Memory
+ *
+ * Item | Memory:
+ * - Row | 24 bytes, including a result of up to 8 bytes
+ * - Key, until the seal | 40 bytes
+ * - Hash | 8 bytes
+ * - Marker of an evicted set | 18 bytes, and about 200 for each page
+ * - Larger result or reason | Its size, rounded up. Above 256 bytes, it has a record of
+ *   its own.
+ * - Member in memory | Also the hidden header: about 20 bytes and the set's name
+ *
+ * Rows and results stay in memory and count toward a quota's bytes. A full node or quota
+ * rejects (core/policy/admission.h) an ack whose result needs more memory. The error has
+ * the field `value` if waiting cannot help, because the set's own results fill the quota
+ * or a quarter of the node's memory.
+ *
+ * --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Job set (kind 52) | 17 | `blob topic, blob name, u8 state`, varints for the topic's
+ *   ID (0: the set is being deleted), incarnation, fingerprint, `added`, checksum,
+ *   `ttl_ms`, `keep_ms` and the times of creation, end and expiry, then the blobs
+ *   `on_complete` and `on_success`. A published step is empty.
+ * - Up to 256 rows of a set (kind 53) | 17 | `varint set ID`, then for each row `zigzag
+ *   message number minus the previous one, zigzag index, u8 flags, blob value`. Bits 0
+ *   and 1 are the state, and 2 and 3 the encoding. Bit 4: the job timed out. Bit 5: its
+ *   dead letter was delivered.
+ * - Value of a row, above 256 bytes (kind 54) | 17 | `varint set ID, varint row, blob
+ *   value`
+ * - Up to 256 keys of an open set (kind 56) | 20 | `varint set ID`, then for each key
+ *   `u64, u64` (its hash) and `varint row`
+ * - Job set (kind 52), trailing fields | 20 | `blob on_abort, u8 flags, varint digest,
+ *   varint total of a shrunk set, varint first row that may have a dead letter`, unless
+ *   all are empty. Bit 0: shrunk. Bit 1: `jobset.cancel` has set its expiry. Then two
+ *   bits per step: 1 published, 2 finished, 3 skipped. Then varints for the time and the
+ *   owner's hash of `jobset.retain`, unless the time is 0. From version 22, a 0 and the
+ *   varint `origin` can precede those, and a blob can follow with the IDs of the jobs
+ *   that need the set, each followed by a space. From version 24, a space at its start
+ *   stands for jobs that did not fit.
+ * - Up to 128 markers (kind 58) | 24 | `varint topic ID, u64 lowest hash, varint count`,
+ *   then for each marker `u64 hash, varint expiry`, sorted by hash
+ * - Page of a job set's rows, trailing fields | 24 | In each row whose flags have bit 6,
+ *   a `u64` hash follows the flags
+ * - Job set | 26 | If it has a tenant: two zero varints and `blob tenant`, before its
+ *   origin and retentions */
+
 #endif

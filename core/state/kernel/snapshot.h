@@ -58,4 +58,25 @@ void rk_snapshot_init(struct rk_machine *machine);
 void rk_snapshot_save(struct rk_machine *machine, struct rk_object *object);
 /* The object leaves the list: the cursor does not stay on it. */
 void rk_snapshot_skip(struct rk_machine *machine, struct rk_object *object);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Machine (kind 1), trailing fields | 2 | `varint floor`, the highest dropped fencing
+ *   token. Then seven varint totals of deleted topics and caches: published, delivered,
+ *   acked, failed, expired, evicted, and expired entries. Then the varint index below
+ *   which fill tokens are invalid in a new cache. Trailing zeros are omitted.
+ * - Lease of a backup (kind 45) | 8 | `varint number`
+ * - Machine (kind 1), trailing fields | 8 | `varint unrouted`, the total of deleted
+ *   topics, if it is not 0
+ * - Machine (kind 1), trailing fields | 10 | `varint`: the last number given to a
+ *   segment or run, if it is not 0. The fields above then precede it.
+ * - Calendar (kind 7) | 12 | `varint count`, then for each period `varint start, i64
+ *   offset`. The start is in group time. The last period is the current one.
+ * - Last backup (kind 8) | 12 | `varint saved, varint reported`, in calendar time.
+ *   `reported` is earlier if the calendar has gone back before `saved`. */
+
 #endif

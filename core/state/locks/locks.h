@@ -382,4 +382,26 @@ void rk_wait_relocate(struct rk_relocation *move, struct rk_object *object);
 void rk_session_relocate(struct rk_relocation *move, struct rk_object *object);
 /* Indexes the hold again after the name of its owner has moved. */
 void rk_hold_reindex(struct rk_machine *machine, struct rk_hold *hold);
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Session, trailing fields | 4 | `u8` (1: closed, 2: expired) if the session has ended
+ *   but still has locks or waits to release
+ * - Lock, trailing fields | 5 | `varint delay` if the lock is closed and has flag 2. It
+ *   was broken, its timer removes the remaining holders, and it then stays closed for
+ *   `delay`.
+ * - Lock | 23 | Flag 4, and at the end `varint` time to which `lock.break` shortens its
+ *   closure
+ *
+ * From machine version 4, an open lock may have a timer, which resumes granting its
+ * queue.
+ *
+ * In grants (kind 12) and waits (kind 13), an owner is `varint session, blob name`. From
+ * machine version 6, an owner with a scope is `varint session, empty blob, varint scope,
+ * blob name`. */
+
 #endif

@@ -202,4 +202,20 @@ RK_MUST_CHECK enum rk_status rk_forwardings_drop(struct rk_machine *machine,
 void rk_outboxes_init(struct rk_outboxes *outboxes);
 extern const struct rk_object_class rk_source_classes[], rk_outbox_entry_classes[],
     rk_watermark_classes[], rk_forwarding_classes[];
+
+/* --- Snapshot records
+ *
+ * A later row for a record adds to the earlier ones. docs/internals/storage-format.md
+ * has the fields that all records share.
+ *
+ * Record | From machine version | Fields:
+ * - Routes of a topic (kind 25) | 8 | `blob topic, varint version, varint seq, varint
+ *   unrouted, blob routes`. `seq` belongs to the newest outbox entry. `routes` is empty
+ *   or the result of `rk_routes_encode`.
+ * - Outbox entry (kind 26) | 8, created only before 11 | `varint ID of the routes
+ *   record, blob destination, varint stream, varint seq, varint appended, varint cost,
+ *   u8 dead letter, blob data, blob message`. `message` has the form of request version
+ *   3, with empty data and no origin. `cost` counts toward the topic's `bytes_max`.
+ * - Watermark (kind 27) | 8 | `varint seq, blob topic, blob source, varint stream` */
+
 #endif

@@ -130,4 +130,32 @@ RK_MUST_CHECK enum rk_status rk_backup_copy(struct rk_fs *fs, const char *path,
                                             const char *dir, const char *name,
                                             const struct rk_progress *progress,
                                             struct rk_storage_error *error);
+
+/* --- Blocks of a backup
+ *
+ * Kind | Block number | Payload:
+ * - 4, header | 0 | u32 version (1 or 2), u32 groups including group 0, u64 random ID,
+ *   u64 cluster ID high, u64 low, u64 history, u64 wall clock in ms, blob cluster name,
+ *   blob node name, blob `program` (the version that wrote it)
+ * - 5, index | 1 | u64 ID, u64 bytes before this block, u32 groups. For each group: u64
+ *   index, u64 term, u64 size, u32 CRC of its snapshot file. In version 2, then: u64
+ *   segments, u64 sum of their sizes.
+ *
+ * A backup without segments has version 1. In version 2, the segments follow the last
+ * snapshot, ordered by group and number. Each is a head of 24 bytes (u32 group, u32
+ * size, u64 number, u64 digest) and the unmodified segment file. A valid backup has
+ * exactly the segments that its snapshots name, except lost ones.
+ *
+ * A node sends the header before it has chosen all snapshots, and uses version 2 if it
+ * has a segment at that time. If that changes during the backup, a version 2 file has no
+ * segments, or a version 1 header is followed by segments and a version 2 index. Readers
+ * accept both.
+ *
+ * A backup has at most 256 groups, and each header string has at most 128 bytes. Every
+ * byte is covered by a checksum, and errors report the offset. A truncated file has no
+ * index block.
+ *
+ * The digest identifies a backup. It is XXH3-64 over the index block, including its
+ * block header. */
+
 #endif

@@ -1,5 +1,5 @@
 /* snapshot_format.h - the bytes of a snapshot file: a chain of blocks. Private to storage.
- * docs/internals/storage-format.md is the document of this code. */
+ * The end of this file has the layout. */
 #ifndef RK_STORAGE_SNAPSHOT_FORMAT_H
 #define RK_STORAGE_SNAPSHOT_FORMAT_H
 
@@ -70,4 +70,25 @@ RK_MUST_CHECK enum rk_status rk_snapshot_verify_path(struct rk_fs *fs, const cha
                                                      struct rk_snapshot_id id,
                                                      struct rk_snapshot_summary *out,
                                                      struct rk_storage_error *error);
+
+/* --- Blocks of a snapshot
+ *
+ * Offset | Type | Field:
+ * - 0 | u32 | Magic `RKSB`
+ * - 4 | u32 | CRC from byte 8 to the end of the block, seeded with the previous block's
+ *   CRC (0 for the first)
+ * - 8 | u32 | Kind
+ * - 12 | u32 | Payload size
+ * - 16 | u32 | Record count
+ * - 20 | u32 | Block number, from 0
+ * - 24 | - | Payload
+ *
+ * Kind | Position | Payload:
+ * - 1, header | First, once | u32 version (1), u32 group, u64 index, u64 term, u64
+ *   history, blob configuration
+ * - 2, records | In between | One blob per record. A block closes once it reaches 256
+ *   KiB, so its last record may exceed that.
+ * - 3, end | Last, once, with nothing after it | u64 record count, u64 record bytes, u64
+ *   block count including this one */
+
 #endif

@@ -252,4 +252,19 @@ struct rk_wal_stats {
     uint64_t fill_stalls; /* times the next segment was not ready and had to be filled */
 };
 void rk_wal_stats(const struct rk_wal *wal, struct rk_wal_stats *out);
+
+/* --- Space reclamation
+ *
+ * A segment is free once every group is compacted past its last entry there. Segments
+ * are freed oldest first. A free file is reused only after a durable batch names a newer
+ * oldest segment.
+ *
+ * A group takes a snapshot when the log since its last one is larger than that
+ * snapshot's file, and at least 16 MiB, or above `--snapshot-threshold-bytes` if that is
+ * set. This limits what a restart replays. It also takes one when its state has halved,
+ * or to free backlog segments or memory (`server/host/files/snapshots.c`).
+ *
+ * The WAL's space limit is four times the live size of the state. Near it, the host
+ * snapshots and compacts the group that pins the oldest segment. */
+
 #endif

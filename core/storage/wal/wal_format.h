@@ -1,5 +1,5 @@
 /* wal_format.h - the bytes of the write-ahead log: segment heads, batch heads, records.
- * docs/internals/storage-format.md is the document of this code. Private to storage. */
+ * The end of this file has the layouts. Private to storage. */
 #ifndef RK_STORAGE_WAL_FORMAT_H
 #define RK_STORAGE_WAL_FORMAT_H
 
@@ -118,4 +118,100 @@ static inline uint64_t rk_wal_batch_room(uint64_t size)
 void rk_wal_record_write(struct rk_buf *buf, const struct rk_wal_record *record);
 /* False: malformed. The blob points into the input. */
 bool rk_wal_record_read(struct rk_reader *reader, struct rk_wal_record *out);
+
+/* --- ID file (32 bytes)
+ *
+ * Offset | Type | Field:
+ * - 0 | u32 | Magic `RKWI`
+ * - 4 | u32 | CRC of bytes 8 to 32
+ * - 8 | u32 | Version, 1
+ * - 12 | u32 | 0
+ * - 16 | u64 | WAL ID, random
+ * - 24 | u64 | 0
+ *
+ * After the first segment is durable, the node writes `id.tmp`, syncs it, renames it and
+ * syncs the directory. The WAL exists from that point. A directory with a used WAL and
+ * no `id` is rejected rather than treated as empty.
+ *
+ * --- Segment header (512 bytes)
+ *
+ * Offset | Type | Field:
+ * - 0 | u32 | Magic `RKWS`
+ * - 4 | u32 | CRC of bytes 8 to 512
+ * - 8 | u32 | Version, 1
+ * - 12 | u32 | 0
+ * - 16 | u64 | WAL ID
+ * - 24 | u64 | Sequence number
+ * - 32 | u64 | Number of the first batch
+ * - 40 | - | Zeros
+ *
+ * --- Batch
+ *
+ * A batch starts at a multiple of 512 bytes, so a write never touches another batch's
+ * sector. The padding after it is ignored.
+ *
+ * Offset | Type | Field:
+ * - 0 | u32 | Magic `RKWB`
+ * - 4 | u32 | CRC of bytes 8 to 48 and the records, seeded with the salt
+ * - 8 | u64 | Batch number
+ * - 16 | u64 | Number of the last batch that was known to be durable when this one was
+ *   written
+ * - 24 | u64 | Sequence number of the oldest segment that recovery needs
+ * - 32 | u32 | Size of the records in bytes
+ * - 36 | u32 | Record count
+ * - 40 | u32 | The durable size of the file, rounded down to a multiple of 512 (0:
+ *   unknown), plus flags. 1: opening batch.
+ * - 44 | u32 | CRC of bytes 8 to 44, seeded with the salt
+ * - 48 | - | Records
+ *
+ * The salt is the low half of XXH3-64 over 16 bytes: the WAL ID and the segment's
+ * sequence number. Batches from an earlier use of the file therefore fail their CRC, and
+ * user data cannot imitate a batch.
+ *
+ * Each segment starts with an opening batch. For each existing group in order, it has
+ * the records `last`, `hard-state`, `mark`, `compact` and `meta`. A `node` record
+ * follows. It only repeats known state, so deleting older segments never deletes the
+ * only copy. It is written together with the batch that needed the new segment.
+ *
+ * An idle batch has no records. It is written after 20 ms without writes, to record that
+ * the previous batch is durable.
+ *
+ * --- Records
+ *
+ * A record is `u8 kind, varint group`, followed by the fields below. The group is 0 for
+ * `node`.
+ *
+ * Kind | Name | Fields | Meaning:
+ * - 1 | entry | varint index, varint term, u8 type, blob data | Appends to the group's
+ *   log.
+ * - 2 | hard-state | varint term, varint vote, varint commit | Replaces the previous
+ *   hard state.
+ * - 3 | truncate | varint index | Removes the entries from this index on.
+ * - 4 | compact | varint index, varint term | Entries up to this index are no longer
+ *   needed.
+ * - 5 | mark | varint index, varint term, blob configuration | Names the newest durable
+ *   snapshot.
+ * - 6 | install | varint index, varint term, blob configuration | Like `mark`, but
+ *   removes all entries. The log continues after this index.
+ * - 7 | meta | blob | Replaces the group's metadata. That of group 0 is varints: the
+ *   offset of the log position (server/host/node/witness.h), and the two ends of each
+ *   skipped range, oldest first. Two zeros mean no range.
+ * - 8 | node | blob | Replaces the node record.
+ * - 9 | last | varint index | The group's last index. Only in opening batches.
+ *
+ * Both the writer and the reader reject:
+ *
+ * - an entry that does not directly follow the last one
+ * - a decreasing term
+ * - a truncation at or below the commit index or the mark
+ * - a compaction above the mark or the last entry
+ * - a mark above the last entry
+ *
+ * --- Node record
+ *
+ * The node record is `u8 version, u64 disk ID, u64 cluster ID high, u64 low, blob
+ * cluster name, u64 history, varint node number, varint data groups, blob member table`.
+ * A node that bootstrapped from a backup writes version 2, which appends `u64 digest,
+ * u64 index floor`. Other nodes write version 1. */
+
 #endif

@@ -175,4 +175,80 @@ struct rk_backlog_job *rk_backlog_job_next(struct rk_backlog *backlog,
                                            enum rk_backlog_lane lane);
 void rk_backlog_job_run(struct rk_backlog_job *job); /* on any thread; blocks */
 void rk_backlog_job_done(struct rk_backlog *backlog, struct rk_backlog_job *job);
+
+/* --- The store
+ *
+ * `server/host/backlog` keeps a node's copies of the segments. One thread reads pages.
+ * Another writes, deletes and verifies files, so a page read never waits behind those.
+ *
+ * --- Durability
+ *
+ * A new segment stays in memory and serves its pages from there until its file is
+ * durable. The store writes a temporary file 1 MiB at a time, syncs it, renames it and
+ * syncs the directory. After a failure it writes a new file from memory, and never
+ * repeats an fsync. A file with a final name therefore has durable contents, and WAL
+ * replay reuses it if its digest is correct.
+ *
+ * WAL replay creates every segment that is newer than the last snapshot. Two rules
+ * follow:
+ *
+ * - A snapshot is marked in the WAL only after its new segments are durable. If their
+ *   writes fail, the node abandons the snapshot, so that other groups can still take
+ *   theirs.
+ * - A file is deleted only when neither the machine nor any snapshot in use refers to
+ *   it. A follower that is short of disk space is the exception: it first deletes the
+ *   segments that a received snapshot does not list, because a majority without it has
+ *   committed that snapshot.
+ *
+ * --- Memory and disk
+ *
+ * A removed segment stays on disk while a snapshot refers to it. Draining therefore
+ * frees space only through a new snapshot, for which the node keeps space free
+ * (docs/operations/sizing.md).
+ *
+ * --- Corruption
+ *
+ * Every page read checks a CRC. A scrub checks each file's digest once per
+ * `--snapshot-verify-seconds`. A mismatch, a read error or a missing file marks the
+ * segment for repair (server/host/files/segments.h). The other pages of a corrupt file
+ * remain readable.
+ *
+ * --- Applying entries that wait
+ *
+ * An entry waits for a page, or, if it is a spill, until earlier segments are written.
+ * The group then returns it and all later entries to Raft (`rk_raft_suspend_apply`). It
+ * keeps replicating, voting and confirming reads, and other groups are unaffected.
+ *
+ * A group is stalled once one entry has waited for an election timeout, and until the
+ * group has caught up. The node logs a warning, reports the group in its node status,
+ * and transfers the leadership.
+ *
+ * A group cannot take a snapshot while an entry waits for a page. The wait ends with a
+ * repair, a peer's snapshot or a salvage (core/state/backlog.h). All groups share the
+ * WAL, so it grows with every write to the node until then.
+ *
+ * --- Members that are short of space
+ *
+ * A member is catching up after a start, a received snapshot or a pause, until it has
+ * applied all that was committed by then. Such a member, a learner or an impaired
+ * (docs/internals/decisions/consensus.md) member is set aside if a majority of the other
+ * voters is running and up to date. Its memory and disk then limit no writes. A learner
+ * that is fuller than the leader is not promoted.
+ *
+ * Once it leads no group, it pauses while its disk or memory is `full` and that of a
+ * majority is not. It drops entries, does not campaign and is not ready. It also misses
+ * the entries that free data, so it asks for snapshots while the others hold less data
+ * than it does.
+ *
+ * --- What leaders propose
+ *
+ * All groups of a node share a budget (docs/operations/sizing.md) of spillable bytes,
+ * which shrinks as memory fills (`shard/resources/spill.c`). Above it, the largest
+ * topics spill first, so a queue whose consumers keep up stays in memory. Publishes wait
+ * (core/policy/admission.h) at about twice the budget.
+ *
+ * A leader compacts when a group's segments exceed about 3/2 of their live size, at up
+ * to 32 MB per second (`compaction.c`). Compaction moves messages through memory, so it
+ * pauses while that is short. */
+
 #endif

@@ -97,4 +97,20 @@ const char *rk_files_damage(const struct rk_files *files);
 /* What the operator can do about that damage. */
 void rk_files_damage_remedy(char out[RK_HOST_WHY_SIZE], const struct rk_files *files);
 const char *rk_files_lost_segment(struct rk_files *files); /* see rk_host_status */
+
+/* --- Snapshots and the event loop
+ *
+ * The event loop encodes a snapshot incrementally while it keeps applying entries:
+ *
+ * - Each slice takes about 1 ms. Unless the snapshot is urgent, slices use a quarter of
+ *   the loop's time.
+ * - An object that changes before it is encoded is copied first. The copies use up to
+ *   256 MiB, plus the changes of one iteration.
+ * - Above half of that limit, the group's writes are throttled to the snapshot's pace. A
+ *   snapshot therefore finishes however fast the state is overwritten.
+ * - The file is flushed 1 MiB at a time, because one large flush would stall WAL syncs.
+ *
+ * Other threads do all access to snapshot files (`server/host/files/work.c`). A hung
+ * disk therefore blocks transfers and the WAL, but not heartbeats. */
+
 #endif

@@ -2,7 +2,7 @@
  *
  * repair.c decides which segments to fetch and what to do if no peer has one. fetching.c
  * pulls a segment from peers, and serving.c responds to their requests. The protocol is in
- * docs/internals/peer-protocol.md. */
+ * the end of this file. */
 #ifndef RK_HOST_FILES_SEGMENTS_H
 #define RK_HOST_FILES_SEGMENTS_H
 
@@ -136,4 +136,24 @@ void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *i
 bool rk_files_is_stranded(const struct rk_files_group *group);
 /* Whether the received snapshot needs no further segment that can be obtained. */
 bool rk_files_is_fetched(const struct rk_files_group *group);
+
+/* --- Segment transfer
+ *
+ * A node pulls a backlog segment (docs/internals/backlog.md) by its ID. Every member has
+ * the same bytes under that ID, so the receiver rotates over all reachable members, and
+ * one can continue where another stopped.
+ *
+ * The receiver requests ranges of at most 1 MiB. The sender checks the file's digest
+ * first, and responds with *missing* if it is wrong. The receiver checks it again before
+ * it writes the file.
+ *
+ * If no member provides a segment that a waiting log entry needs, the node sends
+ * *snapshot request* to each member in turn, because they may have emptied and deleted
+ * it. It makes that snapshot and its segments durable, and waits until the index is
+ * committed and durable in its own log. Only then does it replace its state machine.
+ *
+ * Otherwise the leader salvages (core/state/backlog.h) the segment. It requests single
+ * pages, and gets the *page*, or *no page* with `u64 applied index, u64 highest index
+ * that the member may ever have applied`. */
+
 #endif

@@ -28,4 +28,12 @@ bool rk_terms_contradict(const struct rk_terms *terms, const struct rk_entry_log
 void rk_terms_encode(struct rk_buf *out, const struct rk_terms *terms);
 /* Input that is empty, as from an older release, or invalid gives an empty list. */
 void rk_terms_decode(struct rk_terms *out, struct rk_reader *in);
+
+/* --- Terms
+ *
+ * In a `mark` or `install` record, the configuration can be followed by the terms of the
+ * entries up to the snapshot: `varint last index, varint count`, and for each of at most
+ * 128 terms `varint first index, varint term`. A node that receives a snapshot compares
+ * them with its committed entries. */
+
 #endif

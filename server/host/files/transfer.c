@@ -1,5 +1,17 @@
 #include "host/files/files_internal.h"
 
+/* --- Snapshot transfer
+ *
+ * When Raft requests a snapshot, the sender transmits the file in chunks of 256 KiB,
+ * with at most four unacknowledged. The receiver acknowledges a chunk after writing it
+ * and names the next offset that it needs. An interrupted transfer resumes there. A
+ * lower offset means that the receiver lost its data.
+ *
+ * The receiver verifies, syncs and loads the file, and fetches the backlog segments that
+ * it lacks. It processes the Raft message that every chunk carries only when all of them
+ * are durable. A transfer ends after 20 s without progress. Fetched segments outlast it,
+ * so a node catches up as long as it fetches faster than clients publish. */
+
 /* Files of snapshots on their way from and to others are read and written by the transfer
  * lane, a chunk or what has come at a time, so that a disk that is slow or hangs holds up
  * nothing but the transfer itself. */

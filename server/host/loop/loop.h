@@ -119,4 +119,43 @@ static inline uint32_t rk_loop_quorum_ticks(const struct rk_loop *loop)
     uint32_t timeout = (loop->election_timeout_ms + loop->tick_ms - 1) / loop->tick_ms;
     return (2 * timeout + 2) / 3;
 }
+
+/* --- The event loop
+ *
+ * --- Responsiveness
+ *
+ * One thread serves all requests of a node. An iteration should finish within 5 ms for
+ * any request.
+ *
+ * - An iteration spends up to 1.5 ms reading input and 1.5 ms applying entries.
+ * - A separate thread decodes large requests and converts between JSON and msgpack
+ *   (`server/rukund/sys/convert.c`). Later requests on the same connection wait for it.
+ * - Large responses are sent in pieces as the client reads them. All connections share
+ *   one buffer limit (docs/internals/decisions/storage.md).
+ * - A purge, a cache drop, an invalidation by prefix and a `lock.break` with many
+ *   holders take effect at once. Their memory is freed in steps, with one log entry per
+ *   step.
+ * - Tables are never copied whole. Hash maps split a few buckets per insert, and arrays
+ *   grow by one page.
+ *
+ * --- Locks beside bulk traffic
+ *
+ * A lock request needs several iterations: one to read it, and one after each sync and
+ * each acknowledgement. While latency matters, the node therefore *expedites*: it does
+ * bulk work in iterations of a few dozen requests, and leaves the rest in the clients'
+ * sockets.
+ *
+ * A connection is *bulk* while it has more than 32 requests or 32 KiB to read. The node
+ * expedites for 50 ms after a request of group 0, or of a light connection beside a bulk
+ * one. Peers, light connections and group 0 then go first.
+ *
+ * Bulk input never stops for more than about 25 ms, because a release or a keepalive may
+ * follow on the same connection. Such a request still waits for those before it, so a
+ * bulk publisher should have its own client. A single entry is never split: a lock can
+ * wait for one large publish, consume or ack.
+ *
+ * Redis executes the commands of a connection in order. With that engine, other commands
+ * therefore overtake the bulk requests that the node has not sent, and it keeps few of
+ * those in flight (`server/redis/client/lanes.c`). */
+
 #endif

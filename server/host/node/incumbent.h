@@ -38,4 +38,31 @@ void rk_incumbent_heard(struct rk_member *from);
 void rk_incumbent_challenge_receive(struct rk_node *node, struct rk_member *from,
                                     struct rk_slice body);
 void rk_incumbent_response_receive(struct rk_member *from, struct rk_slice body);
+
+/* --- Process IDs
+ *
+ * A copy of a data directory differs from its original only in the random ID of its
+ * process. A node has connections with one process per name, the *incumbent*, in both
+ * directions. A design decision (docs/internals/decisions/consensus.md) has the reasons.
+ * For any other process:
+ *
+ * 1. The node accepts it at once if the incumbent has no connection left, and the
+ *    member's address leads to the new process or could not be reached.
+ * 2. Otherwise the hello is pending, and the node sends the incumbent a new *challenge*
+ *    at each heartbeat.
+ * 3. If the incumbent responds, the hello is rejected as a duplicate.
+ * 4. If no frame arrives from the incumbent for an election timeout, the node closes its
+ *    connections and accepts the new process. A node without an incumbent first dials
+ *    the member's address.
+ *
+ * A rejected process serves no client, accepts no new peer process, and drops all
+ * sections except challenges. That ends when the peer accepts it, or 10 s after the last
+ * rejection. The rest depends on whether it has heard from a majority since it started:
+ *
+ * Majority heard | The process:
+ * - No | Sends no frames. If the reported log position is above its own, it creates
+ *   `wal/duplicate` and exits.
+ * - Yes | Never exits. It ignores the rejection of a process that it has not been
+ *   talking to. */
+
 #endif

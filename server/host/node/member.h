@@ -15,7 +15,7 @@
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
 
-/* What stands in a section of a peer frame; docs/internals/peer-protocol.md. */
+/* What stands in a section of a peer frame; see the end of this file. */
 enum rk_section {
     RK_SECTION_RAFT = 1,
     RK_SECTION_FORWARD = 2,
@@ -128,4 +128,143 @@ static inline bool rk_member_is_impaired(const struct rk_member *member)
     return member->condition.is_paused ||
            (member->is_aside && member->condition.impairment != RK_SYMPTOM_NONE);
 }
+
+/* --- Sections of a peer frame
+ *
+ * Each section is `u16 kind, u32 size, body`. Unknown kinds are dropped and counted.
+ *
+ * Kind | Name | Body:
+ * - 1 | raft | varint group, Raft message (`core/raft/wire.h`), optional varint log
+ *   position (server/host/node/witness.h) of the sender
+ * - 2 | forward | u64 ID, varint attempt, varint group, varint term known to the sender,
+ *   u8 flags, blob client, varint seq, varint first unanswered, varint remaining
+ *   deadline in ms, varint remaining wait in ms, blob request, with flag 16 blob token
+ *   name, and with flag 32 varint index of the sender's permissions
+ * - 3 | forward reply | u64 ID, varint last attempt received, u8 result (0 completed, 1
+ *   rejected, 2 lost). If completed: varint position index, u64 position history,
+ *   response.
+ * - 4 | forward drop | u64 ID, optional u8 keep deliveries
+ * - 5 | node | See Node status.
+ * - 6 | snapshot chunk | varint group, u64 index, u64 term, u64 offset, u64 file size,
+ *   blob (the Raft message, then optional terms (host/files/terms.h)),
+ *   chunk bytes
+ * - 7 | snapshot ack | varint group, u64 index, u64 term, u64 next offset, u8 result (0
+ *   in progress, 1 done, 2 failed)
+ * - 8 | hold | varint group, varint ms. The group's leader was placed manually and must
+ *   not be rebalanced for that time.
+ * - 9 | probed | u64 disk ID, blobs name, peer address, HTTP address, RPC address.
+ *   Reports a new disk to the leader of group 0.
+ * - 10 | relay | The same as forward.
+ * - 11 | segment request | segment ID, u32 offset, u32 end, and u32 CRC if it is for one
+ *   page. See Segment transfer (server/host/files/segments.h).
+ * - 12 | segment chunk | segment ID, u8 result (0 data, 1 missing, 2 busy, 3 page, 4 no
+ *   page), u32 offset, chunk bytes
+ * - 13 | snapshot request | varint group, u64 lowest acceptable index
+ * - 14 | requested snapshot chunk | The same as snapshot chunk, but the blob holds the
+ *   snapshot's varint index, varint term and membership
+ * - 15 | timers | varint group, varint term of the successor, u64 history, then for each
+ *   timer (shard/continuity.c) u8 object kind, varint ID, varint generation and
+ *   varint remaining ms. Sent on the bulk link after a leadership transfer.
+ * - 16 | bootstrap probe | blob configured cluster name, blobs peer, HTTP and RPC
+ *   address, u64 digest of the backup to start from (0: none)
+ * - 17 | bootstrap adopt | u64 cluster ID high, u64 low, blob cluster name, u64 history,
+ *   varint data groups, blob member table, u64 digest of the backup that the history
+ *   started from (0: none), u64 index floor
+ * - 18 | bootstrap rejected | blob reason
+ * - 19 | table | blob member table of the sender
+ * - 20 | bootstrap version | varint highest machine version that the sender supports.
+ *   Sent before each probe.
+ * - 21 | recency | varint group, an encoded `internal.touch` with cache keys that the
+ *   sender has read. The leader proposes it, so that eviction sees these reads. Sent at
+ *   most every 100 ms.
+ * - 22 | challenge | varint number. Sent only to a process with an ID
+ *   (incumbent.h).
+ * - 23 | challenge response | varint number of the challenge
+ *
+ * A segment ID is `u32 group, u32 size, u64 number, u64 digest`. Kinds 12 and 14 are
+ * sent only in response.
+ *
+ * The flags of a forward are 1 (may be a retry), 2 (waits), 4 (retain the response as
+ * for an `Idempotency-Key`), 8 (a node chose the request ID), 16 (has the caller), 32
+ * (has the index of the sender's permissions), 64 (`use_reserve`) and 128 (ends with a
+ * `u32` fingerprint). Requests and responses use the log encoding (`rk_request_encode`,
+ * `rk_reply_encode`).
+ *
+ * --- Node status
+ *
+ * A node sends this section every second, and when a pressure level or the leader
+ * placement changes. From 50% memory use, it also sends it for each percent.
+ *
+ * Type | Field:
+ * - 3 blobs | Advertised peer, HTTP and RPC addresses
+ * - varint | Highest supported machine version
+ * - varint | Flags. 1: the node has corrupt data and does not lead. 2: it is catching
+ *   up. 4: it is paused (server/host/backlog/backlog.h). 8: unused. 16: its disk hangs,
+ *   so its memory and disk use limit no writes. 32: it has not heard from the receiver
+ *   for an election timeout. A node whose leader keeps reporting this has no quorum. 64:
+ *   it is slow. The next four bits are its impairment
+ *   (docs/internals/decisions/consensus.md), which also sets flag 2: 1 for a low disk, 2
+ *   for a slow one, 3 for stalls, and any higher number for lag. 2048: its TLS files are
+ *   unusable, so it must not be stopped. 4096: it declines snapshots. 8192: it is
+ *   outdated (server/host/node/witness.h). 16384: the receiver has been left behind, and
+ *   must exit.
+ * - varint | Version of its member table
+ * - varint | Pressure levels, two bits each for disk and memory. 0: normal. 1: reject
+ *   new messages and cache entries. 2: reject all writes that add data.
+ * - 2 varints | The disk and memory limits in bytes (0: unknown)
+ * - 2 varints | Memory used and its limit, which drive admission
+ *   (core/policy/admission.h)
+ * - 2 varints | Free disk bytes and disk size (0: unknown)
+ * - varint | `--leader-placement`. 0: auto. 1: together. 2: spread.
+ * - varint | The placement (docs/internals/decisions/consensus.md) that the node works
+ *   towards. 0: together. 1: spread.
+ * - 2 varints | Thousandths of the last second in which its event loop ran, and waited
+ *   for a CPU
+ * - varint | Number of the node that should take over its groups (0: any)
+ * - varint | Placement counter, which is odd while load keeps the leaders spread. Nodes
+ *   adopt the highest value.
+ * - varint | Thousandths of a CPU that the overloaded node got when the counter became
+ *   odd
+ * - varint, then pairs of varints | A count, then each member's number and its highest
+ *   lag plus 1 in the groups that the node leads (0: unknown), for display only
+ * - varint | Bit `group - 1` is set for each data group whose entries wait for the
+ *   node's backlog files. Leaders do not transfer these groups to the node.
+ * - varint | Health flags. 1: the node is stopping.
+ * - set | The members that the node has heard recently, and to which its control and
+ *   bulk links are up
+ * - varint, then triples | A count, then for each group that the node leads: varint
+ *   group, varint term, and the set of members that acknowledge its entries
+ * - 2 varints | 1 if inodes limit its free disk bytes, and the logical size of its state
+ * - varint | A timestamp: the sender's boot time in milliseconds.
+ * - varint | The receiver's last timestamp, plus the time since it arrived (0: none).
+ *   The receiver subtracts this from its clock to get the round-trip time.
+ * - set | The members to which every round trip has taken two thirds of the election
+ *   timeout or more, for longer than a member may be silent
+ * - 2 varints | The sender's log position (server/host/node/witness.h), and the highest
+ *   one that the receiver has ever reported to it (0: none)
+ * - 2 varints | The applied index of group 0, and an index since which no token or role
+ *   has changed. They confirm the permissions (docs/internals/decisions/code.md) of a
+ *   node that lags.
+ * - varint | The size of its live backlog segments
+ * - varint | When its confirmation of the permissions expires, converted to the
+ *   receiver's boot time by the receiver's last timestamp (0: unknown)
+ *
+ * A set is a varint count followed by that many varint node numbers. A node also sends
+ * the section when a flag or one of the first two kinds of set changes. The safety check
+ * (docs/internals/decisions/consensus.md) uses them.
+ *
+ * --- Member table
+ *
+ * The table is `u8 format (2), varint version, varint next number, varint initial
+ * voters, varint count`, followed by the rows in order of node number:
+ *
+ * Type | Field:
+ * - varint | Node number
+ * - u64 | Disk ID (0: no node has joined yet)
+ * - u8 | Desired role (`wish`): 0 voter, 1 learner, 2 leaving
+ * - 4 blobs | Name, and peer, HTTP and RPC addresses
+ *
+ * Nodes also read format 1, which has only `varint count` after the format byte, and
+ * rows without a role. */
+
 #endif

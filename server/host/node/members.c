@@ -2,6 +2,23 @@
 
 #include <inttypes.h>
 
+/* --- Membership
+ *
+ * The member table is part of group 0. It changes through `cluster.add`, `promote`,
+ * `remove` and `replace`. The leader of group 0 also proposes a whole table when a disk
+ * joins, an address changes or a removal finishes. Such a table applies only if its
+ * version directly follows the current one.
+ *
+ * Every node stores the newest table that it knows in its node record. A node with an
+ * old table may be dropping the frames of a leader that it does not know, so members
+ * send it *table*. It takes that at once only from the leader of group 0, and from
+ * another peer after three election timeouts without a leader. A design decision
+ * (docs/internals/decisions/consensus.md) has the reasons.
+ *
+ * *Table* is the only section that a node accepts from an unknown name in its own
+ * cluster. A node knows that it was removed if its number is below the next number and
+ * not in the table. */
+
 /* The nodes as this one knows them: of --peers before birth, of the member table after. The
  * table comes with what group 0 applies, and from others when this node was away for so
  * long that it would not know those who could tell it. */

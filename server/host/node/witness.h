@@ -71,4 +71,33 @@ void rk_witness_position_receive(struct rk_member *from, struct rk_reader *in);
 void rk_witness_encode(const struct rk_node *node, const struct rk_member *to,
                        struct rk_buf *out);
 void rk_witness_receive(struct rk_node *node, struct rk_member *from, struct rk_reader *in);
+
+/* --- Log positions
+ *
+ * A data directory that was restored from an older copy is consistent in itself, so only
+ * a peer can notice it. A node's log position is the number of its last durable WAL
+ * batch, which covers the entries and votes of all groups, plus an offset. A design
+ * decision (docs/internals/decisions/consensus.md) has the reasons.
+ *
+ * 1. A node sends its position in each *node* section, and after the next Raft message
+ *    when it changes.
+ * 2. Each peer keeps the highest position, stores it in `wal/newest`
+ *    (storage/wal/wal_end.h) with its next batch, and reports it back in its
+ *    *node* sections.
+ * 3. A restarted node compares each peer's first report with the end of the log that it
+ *    recovered. It sends that peer no position before then, because a restored log
+ *    reuses batch numbers.
+ * 4. If the report is higher, the node is outdated and creates `wal/outdated`. The same
+ *    holds if a heartbeat's commit index is beyond its log.
+ * 5. An outdated node sets flag 8 in its Raft responses, and adds a varint tag after
+ *    `context`. The leader returns the tag in a heartbeat once the node has caught up.
+ * 6. When all groups have caught up, the node raises its offset above every reported
+ *    position and above its clock in microseconds. It then removes `wal/outdated`.
+ *
+ * A restarted node neither votes nor campaigns until every member has reported, or for
+ * one election timeout after the first report. If it votes without all reports, it
+ * raises its offset too, and stores the range of positions that it skips. A first report
+ * above its start, or within such a range, then comes too late. The node ignores that
+ * peer's Raft messages, and tells it to exit. */
+
 #endif

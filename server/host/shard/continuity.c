@@ -5,10 +5,32 @@
  * transfer, the former leader sends their remaining time. Its successor restarts them as
  * usual, and shortens them when the list arrives, so a list that is lost or late does no
  * harm. */
+
 #include "host/shard/lock_store/keeper.h"
 
 #include "base/mutant.h"
 #include "state/durations.h"
+
+/* --- Pauses and transfers
+ *
+ * None of this is replicated:
+ *
+ * Event | Effect on leases and visibility timeouts:
+ * - The leader's event loop has a gap of more than two heartbeats | The timers are
+ *   postponed by the gap, less one heartbeat.
+ * - The gap is an election timeout or more | Each timer also has at least the gap left,
+ *   or its full length. A long freeze thus acts like a restart, while recurring ones
+ *   still let timers expire.
+ * - Entries have waited for an election timeout, and none has committed | The timers are
+ *   paused until one commits. Each then has at least that pause left, or its full
+ *   length, because the renewals that waited carry old timestamps.
+ * - A transfer blocks proposals | The timers are paused, unless a stall already pauses
+ *   them.
+ * - A transfer succeeds | The former leader sends the remaining times to its successor.
+ *
+ * The former leader makes that list after it has stepped down, so it covers every
+ * keepalive. A timer restarts if the list is lost, or if it is beyond the list's limit
+ * of 65,536 timers. */
 
 enum { GAP_HEARTBEATS = 2 }; /* a longer event loop iteration is a gap */
 

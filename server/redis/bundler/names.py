@@ -1,4 +1,4 @@
-"""Replaces the RK_ names that the scripts share with C. See docs/internals/redis-layout.md."""
+"""Replaces the RK_ names that the scripts share with C. See server/redis/lua/layout.h."""
 
 from __future__ import annotations
 

@@ -90,4 +90,35 @@ bool rk_redis_map_admit(struct rk_redis_link *guide, const struct redisReply *ma
 void rk_redis_map_owner_read(struct rk_redis_link *guide, const struct redisReply *reply);
 /* Starts an attempt of the guide. True: it has set the guide's address. */
 bool rk_redis_map_detour(struct rk_redis_link *guide);
+
+/* --- The owner check
+ *
+ * An address can pass to another server, as when Kubernetes reuses the IP address of a
+ * pod. A new data or pub/sub connection therefore carries only a check, until that has
+ * passed. The *owner* is the Rukun cluster that `rukun:meta` names.
+ *
+ * Deployment | A connection passes if:
+ * - Single server | The server has this owner, or none.
+ * - Sentinel | The master has this owner. Without an owner, it must have the address of
+ *   the last accepted master, or be accepted as empty.
+ * - Cluster | The server's slot map shares a node ID with the last accepted map.
+ *
+ * Unless its durability is `unchecked`, a node accepts no Redis without an owner once
+ * `redis.record` in its data directory shows that the cluster has had one. A node that
+ * was added after the bootstrap never accepts one.
+ *
+ * If a slot map shares no node ID with the last one, the node reads `rukun:meta` or a
+ * copy from that Cluster. It accepts the map if it has this owner, or accepts it as
+ * empty.
+ *
+ * A master or Cluster without an owner is accepted as empty when all of these hold:
+ *
+ * - The node has tried every Sentinel or Cluster address that it knows. None has led to
+ *   the former deployment, or to a different one without an owner.
+ * - That has lasted for 10 s, unless the node has accepted no deployment since it
+ *   started.
+ * - For a Cluster, an address in the URL leads to it.
+ *
+ * See also the design decision (docs/internals/decisions/redis.md). */
+
 #endif

@@ -44,4 +44,11 @@ void rk_redis_mirror_update(struct rk_redis_mirror *mirror, const struct rk_slic
                             uint32_t count);
 /* Copies the original that was just read, except over a later version. Adds the marker. */
 void rk_redis_mirror_replace(struct rk_redis_mirror *mirror, const struct redisReply *hash);
+
+/* --- Lost originals
+ *
+ * A node restores a lost original from a copy, so the history changes only if all
+ * masters lose their data. If `cache:settings` was rolled back, the copy with the
+ * highest version replaces it, and `cache.configure` waits for that. */
+
 #endif

@@ -349,4 +349,15 @@ struct rk_slice rk_redis_field(const struct redisReply *pairs, const char *name)
 /* The slot of a key in a Cluster: CRC16 (XMODEM) of what stands in the first {...} that is
  * not empty, or of all of it. */
 uint32_t rk_redis_slot(struct rk_slice key);
+
+/* --- Connections
+ *
+ * A node has one connection per master, one for pub/sub and, with Sentinel or Cluster,
+ * one for discovery. In a Cluster, it has another per master for shard channels
+ * (server/redis/client/shards.h). It reconnects with a backoff of up to 2 s, or 15 s
+ * after an error that needs an operator.
+ *
+ * The node closes a connection if a command has missed its deadline and nothing has
+ * arrived for 1 s. */
+
 #endif

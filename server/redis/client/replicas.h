@@ -62,4 +62,11 @@ void rk_redis_replicas_read_sentinel(struct rk_redis_link *sentinel,
 /* The cause and the remedy while too few replicas respond. */
 void rk_redis_replicas_describe(char out[RK_REDIS_TEXT_MAX],
                                 const struct rk_redis_link *master);
+
+/* --- Confirmation by replicas
+ *
+ * Since Redis 7.2, `WAIT` covers only what precedes the connection's own last write, and
+ * a retry writes nothing. Before each `WAIT`, a node therefore sets and deletes a key
+ * `rukun:{<n>}:wait`. If Redis rejects that write, the node counts no replica. */
+
 #endif

@@ -37,4 +37,24 @@ struct rk_slice rk_redis_shard_key(char out[RK_REDIS_OWN_KEY_SIZE],
                                    const char *name);
 /* How long a request waits for a shard that it can do without. */
 uint32_t rk_redis_patience_ms(const struct rk_redis *redis);
+
+/* --- Shard channels
+ *
+ * A Redis Cluster sends each `PUBLISH` to all of its servers, and each `SPUBLISH` only
+ * to the replicas of the master.
+ *
+ * - Every 128th slot has a shard channel of each kind, such as `q:wake:{<tag>}`.
+ * - A node subscribes to all of them, with one connection per master.
+ * - A script publishes on the first one that its master has.
+ * - When a channel's slot moves, Redis ends its subscriptions. Each node then reads the
+ *   slot map and subscribes at the new master.
+ *
+ * Nodes therefore need not agree on the slot map. A channel for each slot would achieve
+ * that too, but with 128 times as many subscriptions, whose memory counts toward
+ * `maxmemory`.
+ *
+ * The plain channels stay subscribed as a fallback. A node that cannot subscribe to
+ * shard channels keeps publishing heartbeats on `cache:cluster`, and the others
+ * broadcast until they have seen none for 2 s. */
+
 #endif

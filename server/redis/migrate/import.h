@@ -44,4 +44,11 @@ const struct rk_import_stats *rk_import_stats(const struct rk_import *import);
 /* Words for people: "messages", "cache entries that had expired". */
 const char *rk_import_kind(enum rk_content_kind kind);
 const char *rk_import_why(enum rk_import_left left);
+
+/* --- Migration between engines
+ *
+ * During an import, `rukun:meta` names the cluster `(migration not finished)`, which
+ * nodes reject. Afterwards it names none. The first cluster to connect takes ownership
+ * and keeps the history, so IDs stay valid. */
+
 #endif

@@ -31,4 +31,11 @@ RK_MUST_CHECK enum rk_status rk_route_audit_new(struct rk_route_audit **out,
                                                 const struct rk_route_audit_io *io);
 /* Call it after rk_store_free, which ends its requests. NULL is fine. */
 void rk_route_audit_free(struct rk_route_audit *audit);
+
+/* --- Routes from another history
+ *
+ * After a restore of all volumes, Redis can have routes that group 0 did not issue. The
+ * holder of the lock store therefore audits `routes_version` in each topic's `:info`,
+ * and overrules them (docs/internals/decisions/redis.md). */
+
 #endif

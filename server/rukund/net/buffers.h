@@ -70,4 +70,21 @@ void rk_account_set(struct rk_account *account, uint64_t size, bool has_moved);
 bool rk_account_may_read(struct rk_account *account, uint64_t size);
 /* The request is whole. If it waited, it does no more, and is not resumed. */
 void rk_account_has_read(struct rk_account *account);
+
+/* --- Levels of buffer use
+ *
+ * All client connections share one buffer limit (docs/internals/decisions/storage.md),
+ * beyond their first 16 KiB. It is the memory that is free below `RK_NEAR_EVICTING`, but
+ * at least a sixteenth of the memory limit or three times `--max-body-bytes`. On a
+ * nearly full node, that minimum of three request bodies shrinks to about one.
+ *
+ * Buffer use | Effect:
+ * - Above 25%, or 6% if the limit is below five times `--max-body-bytes` | Requests of 2
+ *   KiB or more are read a few at a time.
+ * - Above 75% | Such requests wait, and so do responses above 64 KiB.
+ * - Above 100% | The node closes the connections that have been stalled longest.
+ *
+ * From `RK_HIGH`, a request gets 507 if it exceeds each of these: a sixth of the free
+ * memory, 1.5 MiB, and 1.5 times `--max-value-bytes`. */
+
 #endif

@@ -133,11 +133,8 @@ def test_the_manual_page_is_well_formed(tmp_path):
         assert re.search(rf"^ +{re.escape(option)}\b", text, re.MULTILINE), option
 
 
-def test_the_reference_is_current():
-    """To update it: rukun man --markdown > docs/reference/cli.md"""
+def test_the_reference_of_the_site_is_complete():
     text = run("rukun", "man", "--markdown")
-    with open(f"{ROOT}/docs/reference/cli.md") as file:
-        assert file.read() == text
     assert [option for option in all_options() if not re.search(rf"\| `{option}[ `]", text)] == []
     sources = "".join(path.read_text()
                       for path in pathlib.Path(ROOT, "clients/cli").rglob("*.[ch]"))

@@ -105,10 +105,15 @@ def test_nodes_prove_who_they_are(authority, tmp_path):
 
 def test_the_manual_for_three_machines(tmp_path):
     """Its own lines; the machines are three addresses on loopback."""
-    text = (ROOT / "docs/operations/tls.md").read_text().split("## Set up TLS for three nodes")[1]
-    text = text.replace("10.0.0.", "127.7.4.")
-    make, use, use_mtls = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
-    settings = re.search(r"```ini\n(name = .*?)```", text, re.DOTALL)[1]
+    install, tls = ((ROOT / f"docs/operations/{page}.md").read_text().replace("10.0.0.", "127.7.4.")
+                    for page in ("install", "tls"))
+    install = install.split("## Set up a three-node cluster")[1].split("\n## ")[0]
+    _packages, make, _start, check = re.findall(r"```sh\n(.*?)```", install, re.DOTALL)
+    make = re.sub(r"(?m)^scp .*\n", "", make)
+    tokens, use_mtls = re.findall(r"```sh\n(.*?)```", tls, re.DOTALL)
+    use = check + tokens
+    settings = re.search(r"```ini\n(name = .*?)```", install, re.DOTALL)[1]
+    settings = settings.replace("data = /var/lib/rukun\n", "")
     environment = os.environ | {"PATH": f"{TOOL.parent}:{os.environ['PATH']}"}
 
     def run(script, **options):

@@ -3,7 +3,7 @@
     backups.py OLD_RUKUND NEW_RUKUND OLD_TOOL NEW_TOOL
 
 The backups of future nodes are those of NEW_RUKUND with a higher version number and valid checksums.
-docs/internals/storage-format.md has the layout."""
+core/storage/backup/backup.h has the layout."""
 
 import http.server
 import json

@@ -322,7 +322,7 @@ static uint64_t most_of(const uint64_t pauses[PAUSES], int from, int to)
     return most;
 }
 
-/* They grow, stay as docs/internals/redis-connections.md says, and nodes that lost
+/* They grow, stay as server/redis/client/redis.h says, and nodes that lost
  * Redis at one moment do not come back at one moment. */
 static void test_pauses(void **state)
 {

@@ -1,10 +1,18 @@
 /* order.c - the lanes of ordering groups and cache keys. */
+
 #include "call/call.h"
 
 #include <stdio.h>
 
 #include "base/alloc.h"
 #include "base/hash.h"
+
+/* --- Order of writes
+ *
+ * The clients enforce the order of writes (docs/clients/overview.md) themselves, in
+ * `call/order.c` and `call/merge.c` of librukun, and in `core/order.ts` and
+ * `core/merge.ts` of TypeScript. A node cannot derive it from request IDs, because a
+ * client resends a write under a new ID after `busy`. */
 
 struct rk_lane {
     struct rk_map_node node;

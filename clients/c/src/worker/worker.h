@@ -5,7 +5,7 @@
  * member that only waits for its ack counts too, which saves a round trip. If that ack is
  * slow, the job that was consumed for it is returned after a second. All pools of a
  * client follow the same rules for suspects, which are jobs that may crash the process.
- * See "Worker scheduling" in docs/internals/sdk-behavior.md. */
+ * See "Worker scheduling" at the end of this file. */
 #ifndef RUKUN_WORKER_WORKER_H
 #define RUKUN_WORKER_WORKER_H
 
@@ -179,4 +179,75 @@ enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err);
 /* (io) Returns the jobs that have waited too long for a thread. */
 void rk_pools_tick(struct rukun_client *client, uint64_t now);
 uint64_t rk_pools_next(struct rukun_client *client);
+
+/* --- Worker scheduling
+ *
+ * The Python, Go and TypeScript workers follow these rules, and C most of them. A
+ * handler is *live* until it returns or is written off (docs/clients/workers.md), even
+ * if its job has timed out or was cancelled.
+ *
+ * --- Slots
+ *
+ * One long poll asks for as many jobs as there are free slots. A job gives up its slot
+ * early in two cases: its handler is *abandoned* at the timeout, or its ack has waited
+ * for 1 s. The poll skips a topic that has more than `concurrency` such jobs. A topic
+ * therefore has at most twice `concurrency` live handlers.
+ *
+ * --- Batched acks
+ *
+ * When handlers return, the worker sends their acks in one request per topic, together
+ * with its next consume. Up to `concurrency` jobs whose acks are in flight lend their
+ * slots to that consume.
+ *
+ * An ack waits neither for a running handler nor for the response to another ack. In
+ * TypeScript, only the acks of one tick share a request, unless the worker has
+ * `nonBlocking`. An ack that its batch does not confirm is sent again by itself, so each
+ * job gets its own error.
+ *
+ * An ack with follow-ups, and that of a suspect or a rate-limited job, are not batched.
+ * Neither is a handler's own ack, unless it has only a result of up to 256 bytes. In
+ * Python, the ack of a result that a typed handler returns lends its slot as a plain one
+ * does.
+ *
+ * --- Blocked jobs
+ *
+ * A job does not start beside a live handler of | Unless:
+ * - The same message
+ * - The same ordering group | That handler has settled its job itself, or has timed out
+ *   without being cancelled
+ * - Another suspect, if the job is a suspect too | That handler has given up its slot or
+ *   waits for this job, or both have timed out only once
+ *
+ * In the first two cases, the job waits up to 2 s for a handler that is not abandoned.
+ * The worker then returns it, so that a crash cannot count against a job that never
+ * started. The delay is a quarter of the blocking handler's run time, between 1 and 10
+ * s. This raises `attempt`, but not `failures`.
+ *
+ * --- Suspects
+ *
+ * A suspect is a delivery with the flag `alone`. A worker has a budget of 8 s for
+ * isolating suspects, and regains 1 s in every 10 s of ordinary work. If no other
+ * suspect is running, the worker:
+ *
+ * 1. Stops polling, and returns the rest of the batch.
+ * 2. Waits for its running jobs, for up to half of the budget. It returns a last attempt
+ *    meanwhile.
+ * 3. Starts the suspect, and waits until it ends or the budget is spent.
+ * 4. Takes a single job from the same topic if some budget is left, because that may be
+ *    a suspect too.
+ *
+ * A suspect that outlasts the budget continues beside ordinary jobs. If it crashes then,
+ * each of them loses an attempt. They become suspects before their last one, and no
+ * longer run beside it.
+ *
+ * --- The C worker
+ *
+ * Threads that call `rukun_queue_run` with the same topic and options form a pool. One
+ * idle thread consumes a job for each idle thread. A thread waits for its own ack, so a
+ * job never gives up its slot early, and no handler is abandoned or written off.
+ *
+ * The rules for blocked jobs and suspects apply to all pools of a client, except that a
+ * blocked job is always postponed by 1 s, and that the poll after a suspect is not
+ * limited to one job. */
+
 #endif

@@ -1,5 +1,5 @@
 // Package cluster discovers the nodes of a cluster, keeps connections to them, and selects the
-// connection for each request. It implements docs/internals/client-connections.md.
+// connection for each request. It implements clients/c/src/topology/topology.h.
 package cluster
 
 import (

@@ -1,5 +1,5 @@
 // Discovers the cluster, keeps the topology and the client's health current, and picks the
-// connection for each call. docs/internals/client-connections.md has the rules.
+// connection for each call. clients/c/src/topology/topology.h has the rules.
 
 import { problemText, RukunError } from "../errors";
 import type { Problem } from "../generated/api";

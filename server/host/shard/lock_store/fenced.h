@@ -34,4 +34,24 @@ void rk_fenced_observe(struct rk_fenced *fenced, struct rk_group *group,
 void rk_fenced_confirmed(struct rk_fenced *fenced, const struct rk_raft_read_state *read);
 /* Starts the election if it is due. True: the node no longer leads. */
 bool rk_fenced_campaign(struct rk_fenced *fenced, struct rk_group *group);
+
+/* --- A store that is ahead of the nodes
+ *
+ * After a restore of all volumes, the store can have a term that no node remembers. A
+ * copy of the cluster can also reach the term of the original. The store rejects a lower
+ * term, and a second process with the same term. `fenced.c` decides what the rejected
+ * leader does:
+ *
+ * 1. The holder changes a value in the store at least once per second. Each rejection
+ *    reports that value and the stored term.
+ * 2. The rejected leader claims again every second. It waits until the value has stayed
+ *    the same for 5 s. A gap of 2.5 s between two rejections restarts that wait, because
+ *    an outage also stops the holder.
+ * 3. It confirms its leadership with a quorum, which rules out a later leader of its own
+ *    history.
+ * 4. It campaigns for the term after the stored one. The winner claims the store and
+ *    loads its locks, so holders keep them and fencing tokens continue to increase.
+ *
+ * docs/internals/decisions/redis.md has the reasons. */
+
 #endif

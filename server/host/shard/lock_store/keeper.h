@@ -133,4 +133,22 @@ void rk_keeper_run(struct rk_keeper *keeper);
 enum rk_status rk_keeper_birth(struct rk_keeper *keeper, uint64_t history,
                                uint64_t fence_floor);
 uint64_t rk_keeper_due_ms(const struct rk_keeper *keeper); /* boot time */
+
+/* --- Locks in an external store
+ *
+ * With the Redis engine, the leader of group 0 runs a second state machine for
+ * `session.*` and `lock.*`. It persists records through the interface in
+ * `server/host/store.h`.
+ *
+ * 1. After applying its first entry, a new leader claims the store for its term and
+ *    loads all records. It then writes a marker to the log and starts serving.
+ * 2. It applies requests only while no batch is in flight, and writes the changed
+ *    records as one batch.
+ * 3. It sends the responses after the batch is stored. Reads that were confirmed
+ *    meanwhile also wait for this, but most keepalives do not
+ *    (docs/operations/redis-engine.md).
+ * 4. If the store's response is lost, the leader resends the batch.
+ * 5. If the store is not in the expected state, the leader logs a marker that warns its
+ *    successor, rewrites the whole state, and continues to grant. */
+
 #endif

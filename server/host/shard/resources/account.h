@@ -1,6 +1,6 @@
 /* account.h - a node's account of memory and disk, and the admission of writes against it.
  *
- * The decisions are those of policy/admission.h; see docs/internals/admission.md. */
+ * The decisions are those of policy/admission.h. */
 #ifndef RK_HOST_SHARD_ACCOUNT_H
 #define RK_HOST_SHARD_ACCOUNT_H
 
@@ -109,4 +109,29 @@ void rk_explain_disk(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outloo
                      enum rk_op op);
 void rk_explain_pile(char why[RK_HOST_WHY_SIZE], const struct rk_outlook *outlook,
                      enum rk_op op);
+
+/* --- Retained records
+ *
+ * Publish IDs, relay watermarks, stored fencing tokens, settings, sessions and stored
+ * responses outlast the data of their request. Together they have a share of the memory
+ * limit. Quotas do not count them.
+ *
+ * Record | Owner:
+ * - One with a name, such as a publish ID | The longest quota prefix that covers the
+ *   name
+ * - A response with an `Idempotency-Key` | That prefix, or else the token
+ * - Other responses, and sessions | The token, or else that prefix
+ *
+ * The leader writes the owner of responses and sessions into the command, so all
+ * replicas agree.
+ *
+ * The share is 56% of the limit, less what the quotas with a limit can use:
+ *
+ *     guarantee = share / 2 / max(4, quotas + 1)
+ *     share     = max(24%, 56% - quotas * guarantee - 2 * sum of bytes_max)
+ *
+ * The factor of two covers the reserve of a quota (docs/concepts/quotas.md).
+ *
+ * When the share is used up, owners above their guarantee are rejected first. */
+
 #endif

@@ -5,9 +5,27 @@
  * used for ten minutes, and the job records of owners that have many. Finished job sets go
  * only just before writes are rejected, and only if they are the cause. Every node finds
  * the same evictions, and proposes those of the groups that it leads. */
+
 #include "host/shard/shard_internal.h"
 
 #include "policy/finished_sets.h"
+
+/* --- Order of evictions
+ *
+ * From `RK_EVICTING`, leaders propose evictions in this order
+ * (`shard/resources/eviction.c`):
+ *
+ * 1. The spare records (docs/internals/dead-letters.md) of jobs in a `dead_topic`. Then
+ *    cache entries, from the largest caches, until all caches together take 1/64 of the
+ *    limit.
+ * 2. Keyed responses, fencing tokens and watermarks that were not used for ten minutes.
+ * 3. The oldest job records of owners that hold more of them than their guarantee. From
+ *    `RK_NEAR_FULL`, or if job records take half of the records' share, the other owners
+ *    follow, the largest first.
+ *
+ * From `RK_NEAR_HIGH`, or for a write that waits for memory, finished job sets
+ * (core/state/jobsets/jobsets.h) follow the first step if they are the cause of the
+ * shortage. */
 
 enum {
     CHECK_MS = 100,

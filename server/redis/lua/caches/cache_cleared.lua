@@ -3,6 +3,27 @@
 --
 -- KEYS start with the entry, and end with the rules of its slot. That hash maps the start of an
 -- entry's key to "<time in µs> <task ID>", and is usually empty.
+--
+-- Invalidation and memory:
+--
+-- `cache.invalidate` takes its keys from the node's index (docs/internals/redis-key-index.md), and
+-- deletes each one. Entries that are written meanwhile may survive.
+--
+-- A request searches and deletes for about a second. It then clears the rest at once:
+--
+-- 1. It stores a task in `{cache:names}:clears`.
+-- 2. It stores a rule with the current time in `rukun:{<n>}:cleared`. That is one key, or one in
+--    each of the 16,384 slots of a Cluster. Every script on an entry first deletes it if a rule
+--    covers its version.
+-- 3. It marks the task as ready, and publishes `{"op":"clear","cache":…,"prefix":…,"version":…}`.
+--    The nodes drop their copies with that prefix.
+--
+-- The node that counts entries then sweeps: it finds the keys as a request does, deletes the
+-- covered entries, and removes the rules and the task. Until it ends, statistics and quotas
+-- include those entries, and `rukun migrate` rejects the data.
+--
+-- `INFO memory` costs Redis as much as a write, so a node reads it twice per second, and scripts
+-- run it only near the limit.
 local cleared_us, was_cleared = 0, false
 
 local rule_count = redis.call('HLEN', KEYS[#KEYS])

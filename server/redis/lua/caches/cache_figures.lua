@@ -6,6 +6,12 @@
 -- counted, both in ms. The sums: the first five.
 -- The operations are note, counted, drop, top, page and line.
 -- Answers: time in ms, then names and lines, of a page one more than asked for if there are more.
+--
+-- Statistics:
+--
+-- Each node adds its counts to `{cache:names}:lines` once per second. Expirations are not
+-- reported, so one node continuously recounts the entries. Counts are accurate within seconds, or
+-- within minutes for a cache that changes constantly.
 --- @include "lib/clock.lua"
 local call, format = redis.call, string.format
 local now = math.floor(now_us / 1000)

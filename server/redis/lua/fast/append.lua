@@ -1,5 +1,33 @@
 -- Part of the fast paths of publish and deliver, after queue_id_format.lua: adds simple messages to
 -- a simple topic. The general scripts must see exactly what queue_enter.lua would have stored.
+--
+-- Packed format:
+--
+-- Numbers are little-endian.
+--
+-- Form | Contents | Replaces:
+-- - Packed message | A header before the body in `:msg`: one byte (128 + priority, + 16 with a
+--   TTL), number and order (doubles), cost and size (16 bits each), and with a TTL the expiry time
+--   (double, + 0.25 for the topic's TTL: see `topic/queue_expiry.lua`) | Its entries in `:state`
+--   and, while it is ready, in `:order`
+-- - Summary | The `SUMMARY` row of `replies.def`. The first eight doubles are counters. The rest
+--   caches settings and the first timer. | Those counters in `:info`, which are then outdated
+-- - Packed records | `first_unanswered` (double), then each seq and record after their sizes (8
+--   and 32 bits) | The hash of a client with up to about 512 bytes of records
+--
+-- The fast paths pack messages of up to about 2 KiB. A packed message is either ready and has
+-- never been delivered, or it is in `q:inflight:{<t>}` with its first attempt. Any other change
+-- gives it an entry in `:state`, which overrides the header. A general script that changes a topic
+-- moves the counters back to `:info` and deletes the summary. Topics with job history, routes,
+-- tenants or limits on delivery have none.
+--
+-- Publish times:
+--
+-- A message's number is the time in ms, or one more than the last number. Above 1,000 messages per
+-- second, it runs ahead of the clock. That *lead* is stored, so that ages and `published_at` are
+-- exact. A packed header then has 64 added to its first byte, and keeps its size: the number and
+-- the order take 48 bits each, and the lead 32. If they do not fit, 32 is added instead, and the
+-- lead follows the header in 40 bits. `:state` has `<number>-<lead>`.
 --- @include "lib/message_state.lua"
 --- @include "lib/keys.lua"
 --- @include "lib/queue_id_format.lua"

@@ -1,4 +1,10 @@
 -- The fast path of queue.consume. queue_batch.lua describes its interface.
+--
+-- Stored responses of consumes:
+--
+-- An idempotency record is a sequence of msgpack values: the response, the operation, and for a
+-- consume the ID and attempt of each delivery. In that case the first value is the error
+-- `unknown_outcome`, and a retry reads the messages again.
 --- @include "lib/message_state.lua"
 --- @include "lib/waiters.lua"
 --- @include "fast/summary.lua"

@@ -1,4 +1,25 @@
 -- The fast path of queue.publish, after fast/append.lua. queue_batch.lua describes its interface.
+--
+-- Batches and fast paths:
+--
+-- Publishes, consumes and requests by delivery ID use one script, `queue_batch.lua`. Up to 64
+-- consecutive requests from one event loop iteration share a call, on Redis Cluster only within a
+-- slot. A node never delays a request to fill a batch.
+--
+-- A fast path takes 6 commands per publish and 9 per consume or ack, however many messages they
+-- have. Any other request runs the general script within the same call, which keeps the order.
+--
+-- Operation | Takes the general path if:
+-- - All | The topic is new, holds dead letters, has a due timer, or has ever had routes, tenants,
+--   job sets, their next steps or a later setting, such as a delivery limit. The request is a
+--   retry. Redis is full.
+-- - Publish | It has a fence or exceeds a limit. A message has an ordering group, delay, unique
+--   key, known publish ID, or a priority that is new to the topic.
+-- - Consume | The topic is paused or keeps jobs. The visibility timeout is 0. A grace period is in
+--   progress. A message was delayed or delivered before, or has an ordering group or unique key.
+-- - Ack | It publishes messages or a delivery is not in flight. The topic keeps jobs. A message
+--   has an ordering group or unique key.
+-- - Nack, extend, progress and delete | Always
 --- @include "lib/waiters.lua"
 --- @include "fast/append.lua"
 

@@ -17,6 +17,17 @@
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
 -- for their topic, have '-' there, too. After note, the names are those that the index lacks or
 -- lists under another number. Their lines are not stored.
+--
+-- Statistics and jobs:
+--
+-- No request scans all topics. Once per second, a node updates `{q:topics}:lines` for the topics
+-- that it has changed or checked. With many busy topics, `/metrics` therefore lags by up to a
+-- second per 64 topics.
+--
+-- A topic retains at most 64 MiB of finished jobs. The record of a job in a `dead_topic` is
+-- outside that limit, but spare (docs/internals/dead-letters.md) ones are evicted down to 1/256 of
+-- `maxmemory`, and entirely above 75% of it. A notice in the outbox, whose data has the IDs
+-- between spaces, releases such records.
 --- @include "lib/clock.lua"
 --- @include "index/lines.lua"
 local RANKINGS = {jobs = {key = KEYS[7], at = JOBS_AT},

@@ -4,6 +4,22 @@
 --   reserve, with the same arguments: takes such a number in KEYS[1], the hash of a {tag}
 --   restore <name> <at most> <force> <number> <slot>: lists a topic that has this number already
 --   page <prefix> <after> <limit>
+--
+-- On Redis Cluster:
+--
+-- An ID names its topic by number and Rukun slot. The number in the topic's `:info` is
+-- authoritative. A new number is a hash of the name, so a topic can be created while the index is
+-- missing. The index resolves collisions if it is available, and `q:{<tag>}:numbers` does so
+-- within a tag. Otherwise two topics share both number and slot with a probability of 1 in 4
+-- billion.
+--
+-- A node rebuilds the index and the watch list by scanning all masters for `q:{*:info`. If another
+-- topic has the same number, the entry in `{q:topics}:numbers` is `<number>/<slot>`.
+--
+-- After a full scan, the field `complete` of `{q:topics}:numbers` has the run ID of the index's
+-- master, so a replica that takes over is not trusted. A node that bypasses the index removes that
+-- field and `scan`, the token of a scan in progress. A topic that is created without the index
+-- gets a number from 2^20 to 2^21, for which the mark is ignored.
 local call, operation, name = redis.call, ARGV[RK_INDEX_OP], ARGV[RK_NAMED_TOPIC]
 local wanted = tonumber(ARGV[RK_HASHED_NUMBER] or '')
 

@@ -1,5 +1,21 @@
 -- The watch list; see queues_watch.c. KEYS: 1 hash name -> token, 2 the names in order.
 -- The operations are add, remove and page.
+--
+-- Outboxes:
+--
+-- A message for another topic goes to an outbox in the script that causes the move. Fan-out stores
+-- the message once, and adds its sequence number to the outbox of each subscriber.
+--
+-- The relay learns of entries from `q:wake`, and polls the topics on the *watch list* every second
+-- in case a notification is lost. On Redis Cluster, that list is in another slot, so a node adds a
+-- topic under a new token before a script may append to its outbox.
+--
+-- Reading, delivering and trimming each wait for the replicas, so a failover neither loses nor
+-- repeats a relayed message.
+--
+-- With `wait=0`, a failover can lose a relayed message like any other recent write. Sequence
+-- numbers follow the clock of Redis. If a new master lost entries and its clock is behind by more
+-- than the failover took, destinations drop its new entries until the clock catches up.
 local call = redis.call
 
 if ARGV[RK_INDEX_OP] == 'page' then

@@ -1,4 +1,4 @@
--- Part of all topic scripts: job sets, and how their members count. docs/internals/job-sets.md has
+-- Part of all topic scripts: job sets, and how their members count. state/jobsets/jobsets.h has
 -- the rules. A topic uses this module, as topic.jobsets, only while it has sets or markers.
 --   :sets             name -> the numbers of FIELDS, the ID under which its end is announced, and
 --                     from format 7 on a NUL and the numbers of MORE

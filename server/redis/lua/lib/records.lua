@@ -7,6 +7,17 @@
 -- up to 64 busy ones in format 3. More records are a hash of seq -> value, with first_unanswered in
 -- the field `first`. The field `evicted` is the highest seq that may have been removed unconfirmed,
 -- by records_expire or by a node of release 0.4.0.
+--
+-- Buckets and clients:
+--
+-- A bucket expires with its last item. Before that, writes and the checks of a topic sweep it,
+-- from the cursor under the empty name. The clients whose request IDs one node assigns start with
+-- `~node-`, and share a bucket.
+--
+-- Up to 64 busy clients per topic have their own string, which saves a command per request. A
+-- client whose unconfirmed records outgrow that string, or 16 in the table, has a hash. Above
+-- 1,024 records, its field `aging` notes a time and a seq. Eleven minutes later, records up to
+-- that seq are deleted, `evicted` is set to it, and their retries fail with `unknown_outcome`.
 --- @include "lib/queue_base.lua"
 --- @include "lib/memory.lua"
 --- @include "lib/tables.lua"

@@ -3,6 +3,33 @@
 --
 -- `:awaited` exists while a node waits. Its value, `waiters` below, is '1', and then a space and a
 -- tag of four characters for each node that takes turns.
+--
+-- Turns:
+--
+-- The nodes that wait for a topic take turns, so that a job costs one consume.
+--
+-- 1. A consume that finds nothing adds its node's tag to `q:{<t>}:awaited`.
+-- 2. If that lists several nodes, the notification of n new messages names the next n of them.
+-- 3. Those nodes consume. One without a waiting consumer passes: it leaves the list, and Redis
+--    names the next.
+-- 4. The consume that takes the last message announces that the topic is empty, with its next
+--    timer.
+-- 5. The other nodes consume after 100 ms, unless that announcement has arrived.
+--
+-- Every node receives every notification, so no message depends on the list. A dead node delays
+-- the messages of its turns by 100 ms, until the list is rebuilt within a minute.
+--
+-- All waiting nodes still consume for a timer, for a topic with tenants or limits on delivery, and
+-- in a Cluster that broadcasts.
+--
+-- Timers and waiting consumers:
+--
+-- Timers use the clock of Redis. Each operation on a topic first runs up to 256 of its due timers.
+-- The leader of the topic's group also checks 64 topics per second.
+--
+-- A consumer that finds no message waits on the node that received its request. A message on
+-- `q:wake`, or the topic's next timer, makes the first waiter retry. Nodes take turns, so waiters
+-- on different nodes have no FIFO order.
 --- @include "lib/queue_base.lua"
 
 -- Has the topic's new messages announced. Only a node that joins, and one poll per half of the TTL,

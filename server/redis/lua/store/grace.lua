@@ -1,4 +1,15 @@
 -- A node's heartbeat, which detects outages; see store_grace.c. KEYS: 1 rukun:meta or a copy.
+--
+-- Grace period after an outage:
+--
+-- Each node runs `grace.lua` every 500 ms, and reports whether it has a quorum. The field
+-- `heartbeat` of `rukun:meta` holds four numbers in ms: the last ready heartbeat, the last
+-- heartbeat, the end of the grace period, and the time spent in consecutive grace periods. If no
+-- node was ready for 2 s, the script moves the end to 10 s from now. Topic scripts move a due
+-- visibility timer to that end, unless `:fresh` shows that it started within the period.
+--
+-- The same script sets the fields `tokens` and `permissions`, which confirm a node's permissions
+-- (docs/internals/decisions/code.md).
 --- @include "lib/clock.lua"
 local call, now = redis.call, math.floor(now_us / 1000)
 local is_ready, gap_ms = ARGV[RK_BEAT_IS_READY] == '1', ARGV[RK_BEAT_GAP_MS] + 0

@@ -7,6 +7,33 @@
 -- cluster, term, history, process, the node's reading for lib/memory.lua, then what the operation
 -- takes. The first of the answer is 'ok' or why not: 'format', 'foreign', 'fenced', 'regress',
 -- 'again', each with a word to it.
+--
+-- Locks in a full Redis:
+--
+-- The leader's batches are written even at `maxmemory`. The script then adds up their net growth
+-- in `overdraft`. Once that reaches its limit (docs/operations/redis-engine.md), `lock.acquire`
+-- and `session.open` fail with 507.
+--
+-- When Redis loses data:
+--
+-- Failure | Detection | Result:
+-- - Redis loses data through a restart, `FLUSHALL` or failover, and the leader survives | By the
+--   next batch, within 1 s | The leader rewrites its whole state. Holders keep their locks, and
+--   grants continue.
+-- - Redis and the leader fail together | The next leader finds Redis empty, at an older term, or
+--   with a different process or replication ID than the log records. | The lost locks are gone.
+--   Holders find out at their next renewal.
+--
+-- Both cases are logged as errors and counted in `rukun_store_regresses_total`. In the second, no
+-- lock is granted (docs/internals/decisions/redis.md) for `--redis-lock-grace-ms`. That also
+-- happens without a loss if Redis restarts, or the lock slot moves, just before leadership
+-- changes.
+--
+-- Single writer:
+--
+-- Each script rejects a term below the highest one that Redis has seen, and a second process with
+-- that term. Each batch names its predecessor. A batch that is resent after a lost response is
+-- applied once, even if it has several parts.
 --- @include "lib/long_arguments.lua"
 --- @include "lib/memory.lua"
 local meta, records, staging, names, never = unpack(KEYS, 1, 5)
