@@ -70,4 +70,19 @@ typedef enum rk_status (*rk_restore_sink)(void *context, struct rk_snapshot_bloc
 RK_MUST_CHECK enum rk_status rk_restore_encode(struct rk_machine *machine,
                                                struct rk_snapshot_encoder *encoder,
                                                rk_restore_sink sink, void *context);
+
+/* --- Steps of a restore
+ *
+ * When a cluster bootstraps from a backup, each node does the following:
+ *
+ * 1. It writes the segments to `backlog/` and syncs them. After a crash it keeps the
+ *    valid files.
+ * 2. It loads each group's state and removes everything that belonged to clients of the
+ *    old history.
+ * 3. It writes the result as the group's first snapshot, with history 0, term 1 and the
+ *    index max(backup index + 2^20, index floor).
+ * 4. It writes one WAL batch with its node record, and with `install` and `hard-state`
+ *    for each group. The hard state has term 1, no vote, and that index as the commit
+ *    index. */
+
 #endif

@@ -75,4 +75,16 @@ extern const struct rk_object_class rk_fence_classes[];
  * - Fencing token (kind 32), trailing fields | 2 | `varint used`: the group time of its
  *   last use */
 
+/* --- Fencing tokens
+ *
+ * A data group keeps the highest fencing token per key, topic or `fence_name` for a
+ * limited time (docs/operations/sizing.md). When it drops one, the group's *floor* rises
+ * to that token. For an unknown name, a token below the floor is accepted only if a lock
+ * is currently held with it.
+ *
+ * The data group's leader looks the token up in its replica of group 0 and records the
+ * result in the log entry. That replica may lag, so the write first waits for a
+ * ReadIndex round of group 0 (`server/host/shard/services/holders.c`). While group 0 has
+ * no leader, the write waits and then fails with `unavailable`, not `stale_fence`. */
+
 #endif

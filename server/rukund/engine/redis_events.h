@@ -37,4 +37,12 @@ uint64_t rk_redis_events_index(const struct rk_redis_events *events, uint32_t gr
 uint64_t rk_redis_events_ask(struct rk_redis_events *events);
 /* Up to which number they were heard; sends again what was lost. */
 uint64_t rk_redis_events_seen(struct rk_redis_events *events);
+
+/* --- Events
+ *
+ * Redis does not store pub/sub messages, so a node reports a gap after a broken
+ * connection or a failover. To confirm that a stream is complete, it publishes a marker
+ * and waits to receive it. Redis Cluster silently loses messages between its servers, so
+ * events are not available there. */
+
 #endif

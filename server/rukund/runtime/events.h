@@ -129,4 +129,16 @@ void rk_events_now(const struct rk_events *events, struct rk_event_start *out);
 void rk_events_place(const struct rk_events *events, const struct rk_subscriber *listener,
                      struct rk_position_item items[static RK_HOST_GROUPS_MAX + 1],
                      struct rk_position *out);
+
+/* --- Events
+ *
+ * Applying an entry can emit events: a lost lock, an ended session, a changed cache key
+ * or a ready topic. Each node keeps the latest events of each group, ordered by index
+ * and ordinal.
+ *
+ * A partitioned node sends no events, so silence does not prove that nothing happened.
+ * Clients therefore subscribe to lock events on the leader of group 0. Near caches
+ * periodically ask their node to confirm that the stream is complete, which takes a
+ * round trip to the leaders (`server/host/shard/services/fresh.c`). */
+
 #endif

@@ -60,4 +60,4 @@ def test_the_lua_guide_names_every_option() -> None:
     options = set(re.findall(r'"(\w+)"', "".join(lists))) - {"forward"}  # only for tests
     guide = (ROOT / "docs/clients/lua.md").read_text()
     assert len(options) > 50
-    assert [name for name in sorted(options) if not re.search(rf"`{name}`|\b{name} = ", guide)] == []
+    assert not {name for name in options if not re.search(rf"`{name}`|\b{name} = ", guide)}

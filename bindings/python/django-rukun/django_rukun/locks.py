@@ -1,5 +1,17 @@
 """The locks of `cache.lock`, with the arguments and methods that django-redis has from redis-py."""
 
+# Owners of Django's timed locks:
+#
+# Django's `cache.lock` takes the lock `CACHE/KEY`, with the key of the entry. With a `timeout`,
+# the lock has no session, and any process that knows its token can extend or release it. That
+# process lists the holders, and uses the owner that starts with `HASH/`.
+#
+# Part | Contents:
+# - `HASH` | The first 32 hex digits of the token's SHA-256. A token other than `bytes` is
+#   converted to text, and encoded as UTF-8.
+# - `ATTEMPT` | 32 random hex digits, so that two callers with the same token still exclude each
+#   other
+
 from __future__ import annotations
 
 import contextlib

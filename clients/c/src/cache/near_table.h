@@ -96,4 +96,17 @@ void rk_near_table_clear(struct rk_near_table *table, struct rk_slice prefix);
  * The callers exclude each other. */
 void rk_near_table_untag(struct rk_near_table *table, struct rk_slice tag);
 void rk_near_table_count(struct rk_near_table *table, struct rk_near_counts *out);
+
+/* --- Near caches
+ *
+ * `clients/c/src/cache/near_table.c` stores each copy with the log index at which the
+ * node read it. Invalidations and the client's own writes also have an index, and they
+ * evict older copies. The result of a concurrent read is kept only if it reflects that
+ * index. Reads carry the stream's position, so a lagging node cannot bring back an
+ * invalidated value.
+ *
+ * A lock grant stops all hits until a confirmation arrives that was requested after it
+ * (`barrier.c`). The next `cache.get` in each group carries no read position, so it
+ * returns one that covers the grant. */
+
 #endif

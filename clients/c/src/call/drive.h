@@ -19,4 +19,12 @@ void rk_drive_run(struct rukun_client *client, struct rk_call *call,
                   const struct rk_latch *waiter);
 /* (lock) */
 void rk_drive_end(struct rukun_client *client);
+
+/* --- Blocking calls in librukun
+ *
+ * Each client has one I/O thread. While that is idle, it lends its event loop to a lone
+ * blocking call, which sends its request and reads the response without waking another
+ * thread. The I/O thread takes over after 50 ms, for concurrent calls, and to run
+ * callbacks. */
+
 #endif

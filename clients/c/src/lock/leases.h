@@ -74,4 +74,25 @@ void rk_lease_rename(struct rukun_client *client, const struct rk_request *relea
 void rk_lease_revoke(struct rukun_client *client, const struct rk_request *release);
 /* The grant of this handle may have a token that the client does not know. */
 void rk_lease_doubt(struct rukun_lock *lock);
+
+/* --- Safe time of a lock
+ *
+ * A request can take effect even if its response never arrives. The client therefore
+ * lowers a lock's remaining time before it sends a request that could shorten it:
+ *
+ * - A shorter lease applies at once. While that request may still be applied, it also
+ *   limits a longer extension.
+ * - After a release or a session close, the lock no longer counts as held, unless an
+ *   outer reentrant hold remains.
+ * - After a resignation in favor of a candidate, the leadership is restored only if the
+ *   outcome is `not_done`.
+ *
+ * This covers all of the client's handles with the same owner and resource, and
+ * operations sent with `call`. It does not cover another client that uses the same owner
+ * name.
+ *
+ * A lease within the margin for clock drift (docs/concepts/locks.md) is still returned,
+ * and `check()` then fails at once. Without the permission `lock.renew`, a wait counts
+ * against `max_hold`, because the SDK cannot learn when the grant began. */
+
 #endif

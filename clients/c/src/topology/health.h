@@ -29,4 +29,15 @@ void rk_health_update(struct rukun_client *client, uint64_t now);
 void rk_health_close(struct rukun_client *client);
 /* Calls on_state if there is news. Only the I/O thread itself may do that. */
 void rk_health_report(struct rukun_client *client);
+
+/* --- Unresponsive nodes
+ *
+ * The client pings a node that has not responded for 0.4 s, or for 2 s if all pending
+ * calls are long polls. One second later, it resends the calls to other nodes. Requests
+ * above 64 KiB use a separate connection, so they do not delay keepalives.
+ *
+ * A consume whose topics are in several groups goes to the leader of its first topic, so
+ * a frozen node that leads nothing does not delay it. Until that connection works, any
+ * node gets the request. */
+
 #endif

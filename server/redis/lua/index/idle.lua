@@ -1,6 +1,15 @@
 -- The names of topics that have ended because they were idle: see queues_idle.c.
 -- KEYS: 1 the names, by the time of their end or their last lookup. ARGV: add, find or forget, and
 -- the name. The response to find is 1 if the name is there.
+--
+-- The end of a topic:
+--
+-- A topic is deleted after `queue.drop`, or when two checks at least 10 minutes apart find it
+-- empty, unconfigured and idle. `idle_at` and `idle_mark` in `:info` record the first. Idempotency
+-- records, fencing tokens and watermarks expire as usual.
+--
+-- A later topic of the same name repeats no ID, because message numbers follow the clock. If they
+-- are ahead of it, `:info` stays with the field `ended` until the clock has caught up.
 --- @include "lib/clock.lua"
 local NAMES_MAX = 10000
 local key, operation, name = KEYS[1], ARGV[RK_INDEX_OP], ARGV[RK_IDLE_TOPIC]

@@ -5,6 +5,15 @@ of chunks. Chunks are named after the key and that ID, so writes that overlap do
 other, and a value stays readable until its head is replaced. The write that replaces a head deletes
 its chunks. A chunk that was evicted turns the value into a miss."""
 
+# Stored form of chunks:
+#
+# The key of a large value holds a head: `N.`, NUL, `rukun-chunks-1`, NUL, a random ID of 16
+# bytes, and the number of chunks in 4 big-endian bytes. Earlier releases unpickle that as `None`.
+# Chunk `N` is up to 256 KiB of the value, under the key's name, U+001F and `chunk/ID/N`, with the
+# ID in hex. A name above 464 bytes is first replaced by its first 400 bytes and its SHA-256 in
+# hex. Chunks are written before the head, with the same TTL. The write that replaces or deletes a
+# head deletes its chunks afterwards.
+
 from __future__ import annotations
 
 import contextlib

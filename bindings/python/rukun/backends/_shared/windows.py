@@ -3,6 +3,18 @@
 The state of a window is one cache entry. A hit reads it linearizably, and replaces it if its
 version is unchanged, so the count is exact across processes. It uses the callers' clocks."""
 
+# Stored form:
+#
+# Numbers are big-endian. A time is a Unix time as a 64-bit float, and a cost or count has 64
+# bits.
+#
+# Entry | Layout:
+# - `KEY/sliding` | The start of the current window, the previous count, the current count
+# - `KEY/moving` | The number of segments in 32 bits. For each: its first and last time, its cost
+#   and its ID. Then up to 256 hits, each a time and a cost
+# - `KEY/moving/ID` | A segment: 256 earlier hits. The ID is the first 8 bytes of their SHA-256,
+#   in hex here
+
 from __future__ import annotations
 
 import contextlib
