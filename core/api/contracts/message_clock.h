@@ -3,7 +3,7 @@
  * The scale is microseconds since 1970. A restored embedded cluster numbers its messages
  * from the time of the restore, in that unit. Redis numbers them by the millisecond of the
  * publish. A message therefore ranks above those of every earlier cluster, on either
- * engine. docs/internals/decisions/09-restore-creates-a-new-cluster.md has the reasons. */
+ * engine. docs/internals/decisions/storage.md has the reasons. */
 #ifndef RK_API_MESSAGE_CLOCK_H
 #define RK_API_MESSAGE_CLOCK_H
 

@@ -576,5 +576,6 @@ rk_request_decode(struct rk_request *out, struct rk_slice bytes, struct rk_arena
     out->ids = (struct rk_strings){rk_arena_alloc(arena, sizeof(out->id)), 1};
     if (out->ids.items == NULL) return RK_ENOMEM;
     out->ids.items[0] = out->id;
+    RK_SET(out, IDS);
     return RK_OK;
 }

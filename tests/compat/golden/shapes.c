@@ -153,7 +153,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_CONSUME, "{\"topic\":\"$t\",\"report_failures\":true}"},
     {RK_OP_QUEUE_RETURN, "{\"id\":\"$d\",\"delay_ms\":$N,\"snooze\":true}"},
     {RK_OP_QUEUE_WAIT_FOR,
-     "{\"id\":\"$d\",\"to\":\"$t\",\"jobset\":\"s$n\",\"delay_ms\":1$N,"
+     "{\"id\":\"$d\",\"topic\":\"$t\",\"to\":\"$t\",\"jobset\":\"s$n\",\"delay_ms\":1$N,"
      "\"other_topics\":[\"$t\"],\"other_jobsets\":[\"s$n\"]}"},
     {RK_OP_WAKE, NULL},
     {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"if_in_flight\":true}"},

@@ -462,6 +462,12 @@ static void reply_across(const struct bench *bench, struct rk_reply *reply)
         reply->results[i].id = id_across(bench, reply->results[i].id, 1);
     for (uint32_t i = 0; i < reply->group_count; i++)
         reply->groups[i].id = id_across(bench, reply->groups[i].id, 1);
+    if (reply->job != NULL) {
+        struct rk_job_out *job = rk_arena_alloc(&twin->arena, sizeof(*job));
+        *job = *reply->job;
+        job->replaced_by = id_across(bench, job->replaced_by, 1);
+        reply->job = job;
+    }
     if (reply->op == RK_OP_QUEUE_PEEK) reply->after = id_across(bench, reply->after, 1);
 }
 
@@ -667,6 +673,9 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     /* These may be the first to name a relayed message. */
     if (reply->op == RK_OP_QUEUE_JOB && reply->id.size != 0 && twin->reply.id.size != 0)
         twin_learn(reply->id, twin->reply.id);
+    if (reply->job != NULL && twin->reply.job != NULL &&
+        reply->job->replaced_by.size != 0 && twin->reply.job->replaced_by.size != 0)
+        twin_learn(reply->job->replaced_by, twin->reply.job->replaced_by);
     for (uint32_t i = 0; i < reply->group_count && i < twin->reply.group_count; i++)
         twin_learn(reply->groups[i].id, twin->reply.groups[i].id);
     twin_outbox_reply(reply, &twin->reply, &twin->arena);

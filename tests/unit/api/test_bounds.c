@@ -74,6 +74,10 @@ static void add_partner(json_t *body, enum rk_field field, size_t count)
     } else if (field == RK_FIELD_RESULTS || field == RK_FIELD_NEW_DATA) {
         json_object_del(body, "id");
         json_object_set_new(body, "ids", copies(json_string("id"), count));
+    } else if (field == RK_FIELD_OTHER_TOPICS || field == RK_FIELD_OTHER_JOBSETS) {
+        json_object_set_new(
+            body, field == RK_FIELD_OTHER_TOPICS ? "other_jobsets" : "other_topics",
+            copies(json_string("name"), count));
     } else if (field == RK_FIELD_ENTRIES) {
         json_object_del(body, "value");
     }

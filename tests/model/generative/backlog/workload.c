@@ -198,6 +198,7 @@ static void settle(struct workload *work)
     add_ids(work, &request, &twins->deliveries);
     if (op == RK_OP_QUEUE_WAIT_FOR) {
         request.ids.count = 1;
+        request.id = request.ids.items[0];
         request.is_bulk = false;
         request.to = request.jobset = RK_SLICE_LITERAL("children");
         request.delay_ms = 1 + any_duration(work);
