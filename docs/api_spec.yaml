@@ -4579,7 +4579,7 @@ paths:
     post:
       operationId: "jobset.retain"
       summary: "Protect a job set from eviction"
-      description: "Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms` ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an unfinished job. The SDKs send this for a job that waits for a set.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
+      description: "Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms` ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an unfinished job. `queue.wait_for` does this for the sets of its job.\n\nPermission: `jobset.retain`. Built-in roles: `admin`, `app`."
       tags:
         - "jobset"
       parameters:
@@ -4954,8 +4954,8 @@ paths:
               "$ref": "#/components/schemas/queue.wait_for"
             example:
               id: "dag7rrqpt4kjmdof34ahagakfoytq"
-              to: "photos"
-              jobset: "album-7"
+              to: "parts"
+              jobset: "import-42"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.wait_for"

@@ -1389,7 +1389,7 @@ type JobsetResult struct {
 //
 // Keeps a set and its results for a while, even if memory or a quota runs out, or its `keep_ms`
 // ends. After `keep_ms`, `jobset.open` still starts a new set under its name, unless an owner is an
-// unfinished job. The SDKs send this for a job that waits for a set.
+// unfinished job. `queue.wait_for` does this for the sets of its job.
 //
 // Permission: `jobset.retain`. Built-in roles: `admin`, `app`.
 type JobsetRetainRequest struct {

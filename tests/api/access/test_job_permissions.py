@@ -211,3 +211,18 @@ def test_a_token_that_publishes_nowhere_cannot_repair(cluster):
     admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic=topic)["id"], dead=True)
     assert lacks(operator("queue.redrive", topic=topic, ids=[job], data=2), "queue.publish")
     assert operator("queue.redrive", topic=topic, ids=[job])["count"] == 1
+
+
+def test_a_wait_needs_to_requeue_the_job_and_to_read_its_sets(cluster):
+    team = caller(cluster, "parent", "queue.return w/", "jobset.info w/")
+    for topic in "w/{t}", "x/{t}":
+        admin(cluster, "jobset.open", topic=topic, name="set")
+        admin(cluster, "queue.publish", topic=topic, data=1)
+    own, foreign = (admin(cluster, "queue.consume", topic=topic)["id"]
+                    for topic in ("w/{t}", "x/{t}"))
+    wait = {"id": own, "to": "w/{t}", "jobset": "set"}
+    for change in {"to": "x/{t}"}, {"other_topics": ["x/{t}"], "other_jobsets": ["set"]}:
+        assert lacks(team("queue.wait_for", **wait | change), "jobset.info x/{t}")
+    assert team("queue.wait_for", **wait | {"id": foreign}).status == 403
+    assert admin(cluster, "queue.job", id=foreign)["state"] == "in_flight"
+    assert team("queue.wait_for", **wait)["ok"] is True

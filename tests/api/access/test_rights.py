@@ -88,7 +88,8 @@ NAMED = {
 }
 # Ids of messages say nothing of their topics, the others are of all that there is.
 NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.delete",
-            "queue.progress", "queue.job", "queue.watch", "queue.table", "queue.top",
+            "queue.progress", "queue.wait_for", "queue.job", "queue.watch", "queue.table",
+            "queue.top",
             "lock.graph", "lock.top", "cache.top"}
 # These also need queue.publish; test_job_permissions.py has their rules with prefixes.
 NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}

@@ -368,6 +368,16 @@ def use_job_sets(api):
         api.do("queue.publish", topic=topic, jobset="b", messages=[{"data": 1}] * 1000,
                jobset_hashes=["0123456789abcdef"] * 1000)
     api.do("jobset.hashes", topic=topic, name="b")
+    parents, debounced = next(api.names), {"data": 1, "unique": {"key": "k", "replace": True}}
+    api.do("queue.configure", topic=parents, keep_ms=LONG_MS)
+    parent = api.do("queue.publish", topic=parents, **debounced)["id"]
+    api.do("queue.wait_for", id=api.do("queue.consume", topic=parents)["id"], to=topic, jobset="b")
+    api.do("queue.peek", topic=parents)
+    api.do("queue.job", id=parent)
+    api.do("queue.redrive", topic=parents, ids=[parent])
+    api.do("queue.publish", topic=parents, **debounced)
+    api.do("queue.nack", id=api.do("queue.consume", topic=parents)["id"])
+    api.do("queue.job", id=parent)
 
 
 def consume_without_json_form(api):

@@ -78,6 +78,7 @@ class Scenario:
         self.do("queue.ack", ids=taken[2:4])
         self.do("queue.nack", id=taken[4], delay_ms=0)
         self.do("queue.publish", topic="$t/other", messages=[{"data": 1}, {"data": 2}])
+        self.do("jobset.open", topic="$t/other", name="a")
         for selector in "tenant", "group":
             self.do("queue.pause", topic="$t", for_ms=HOUR, **{selector: "x"})
         self.do("queue.publish", topic="$t", messages=[

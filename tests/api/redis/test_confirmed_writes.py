@@ -95,6 +95,8 @@ ROWS = [
     Row("queue.ack", bulk),
     Row("queue.nack", plus(delivery, delay_ms=HOUR_MS)),
     Row("queue.return", delivery),
+    Row("queue.wait_for", lambda rpc, name: delivery(rpc, name) | {
+        "to": jobset(rpc, name)["topic"], "jobset": "s"}),
     Row("queue.extend", plus(delivery, visibility_ms=HOUR_MS)),
     Row("queue.progress", plus(delivery, value=1)),
     Row("queue.delete", delivery),

@@ -34,6 +34,7 @@ FORMS = {
     **{f"queue.{verb}": BY_ID for verb in ("ack", "nack", "return", "delete")},
     "queue.extend": [form | {"visibility_ms": HOUR} for form in BY_ID],
     "queue.progress": [form | {"value": 1} for form in BY_ID],
+    "queue.wait_for": [{"id": "$delivery", "to": "$t/other", "jobset": "a"}],
     "queue.job": [{"id": "$job"}],
     "queue.watch": [{"id": "$job"}],
     "queue.redrive": [{"topic": "$t"}, {"topic": "$t", "ids": ["$delayed"]}],
@@ -68,6 +69,7 @@ VALUES = {
     "on_complete": NEXT_STEP, "on_success": NEXT_STEP, "on_abort": NEXT_STEP,
     "json_values": ["1"], "jobset_keys": ["k"], "jobset_offset": 7, "added": 7,
     "jobset_hashes": ["0123456789abcdef"], "tags": ["$t/tag"],
+    "other_topics": ["$t"], "other_jobsets": ["b"],
     "incarnation": HIGH, "jobset_incarnation": HIGH, "cost": 0, "burst": 2, "initial": 7,
     "bytes_max": 1 << 30, "wait_ms": 1, "fill_ms": 60_000, "takeover_ms": 1, "hash": "ab" * 32,
     "limits": "calls=5", "deadline_ms": 60_000, "position": "", "forward": False,
@@ -99,6 +101,7 @@ EXCUSES = [
     ("queue.return", "snooze", "delay_ms", "it applies when the message is due"),
     ("queue.subscribe", "force", "", "the topic has no pause, limit or consumer"),
     ("jobset.retain", "ttl_ms owner", "", "eviction"),
+    ("queue.wait_for", "other_topics other_jobsets", "", "eviction"),
     # The response is what the caller asked for.
     (" ".join(f"*.{verb}" for verb in [*READS, "get"]), "client seq", "", "a read may be repeated"),
     ("queue.publish", "report_duplicates", "data", "a single message reports only a duplicate"),
