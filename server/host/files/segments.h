@@ -139,7 +139,7 @@ bool rk_files_is_fetched(const struct rk_files_group *group);
 
 /* --- Segment transfer
  *
- * A node pulls a backlog segment (docs/internals/backlog.md) by its ID. Every member has
+ * A node pulls a backlog segment (state/queues/cold/cold.h) by its ID. Every member has
  * the same bytes under that ID, so the receiver rotates over all reachable members, and
  * one can continue where another stopped.
  *

@@ -1,9 +1,41 @@
 /* cold.h - inside core/state: messages whose records are in segments.
  *
+ * A hot message is an object in memory. A cold one is a record in a segment, an immutable
+ * file that is read in pages of about 32 KiB, each with its own CRC. The machine decides
+ * which messages are packed together, and each node's store which bytes are in memory: see
+ * state/backlog.h and host/backlog/backlog.h. docs/internals/storage-format.md has the
+ * formats.
+ *
+ * --- Spilling
+ *
+ * The leader proposes internal.spill with a size and a list of topics. It packs the newest
+ * ready and delayed messages of those topics into one segment. Every node builds the same
+ * bytes, so a segment's number and digest identify it in the whole cluster. The entries of
+ * outboxes spill like messages. Messages in flight stay hot.
+ *
+ * --- The index
+ *
  * A run indexes up to 4096 cold messages of one topic and one segment, in publish order. It
- * holds what scheduling needs as packed columns, so only a delivery or a move needs a page.
- * Such a message is thawed first: it becomes a struct rk_message again, with the same ID
- * and order. docs/internals/backlog.md has the design and the formats. */
+ * holds their IDs, order, sizes, times and flags as packed columns, which take no space if
+ * they are constant. An ordering group or unique key adds 40 bytes per message. Deletes,
+ * purges, expiry, duplicate checks and statistics use only the index. A lane holds one
+ * tenant's messages, and debounced jobs have their own. A selection therefore skips the
+ * runs without its tenant, and queue.groups reads no debounced job.
+ *
+ * --- Thawing
+ *
+ * A delivery, a redrive or a late ack needs the record. The message then becomes a struct
+ * rk_message again, with the same ID and order, and the store reads the next 4 MiB ahead.
+ * If the page is not in memory, the entry is suspended. Its handler keeps its loop state in
+ * rk_apply.progress, so the result does not depend on where it stopped. A query does not
+ * thaw, and is repeated when its pages are in memory. One entry thaws at most 32 MiB, and
+ * the receiving node continues a larger redrive with further entries.
+ *
+ * --- Compaction
+ *
+ * A segment is removed with its last message. When a group's segments hold much more than
+ * its cold messages, the leader proposes internal.compact for the sparsest one. That thaws
+ * the remaining messages, and later spills pack them into new segments. */
 #ifndef RK_STATE_COLD_H
 #define RK_STATE_COLD_H
 

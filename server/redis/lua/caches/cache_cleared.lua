@@ -6,7 +6,7 @@
 --
 -- Invalidation and memory:
 --
--- `cache.invalidate` takes its keys from the node's index (docs/internals/redis-key-index.md), and
+-- `cache.invalidate` takes its keys from the node's index (caches/caches_index.c), and
 -- deletes each one. Entries that are written meanwhile may survive.
 --
 -- A request searches and deletes for about a second. It then clears the rest at once:
