@@ -32,7 +32,6 @@ type Client struct {
 	keepalives keepalives
 	watches    chan struct{} // a semaphore, see Job.watch
 	notifier   stateNotifier
-	wakes      wakes
 	unowned    unownedSets
 	// tokenAdvice says how to replace a rejected token. It is empty if the token is fixed.
 	tokenAdvice string

@@ -10,15 +10,26 @@ import (
 // progress change. A slow receiver skips to the latest status. Updates returns nil once the job has
 // ended, and otherwise the error of receive, ctx or a request. It outlasts an outage.
 //
-// Unless the topic has KeepMs set, a job that is acked or removed has no last status.
+// Unless the topic has KeepMs set, a job that is acked or removed has no last status. If the job is
+// replaced, the statuses of its successor follow instead of its removal, and have an ID.
 func (q *Queue) Updates(ctx context.Context, id string, receive func(api.QueueJobResponse) error) error {
 	if receive == nil {
 		return newError(ErrInvalid, "receive is nil; pass a function")
 	}
 	awaitedJobs.add(id, 1)
-	defer awaitedJobs.add(id, -1)
+	defer func() { awaitedJobs.add(id, -1) }()
+	successor := ""
 	status, err := q.Status(ctx, id)
 	for err == nil {
+		if status.ReplacedBy != "" {
+			successor = status.ReplacedBy
+			awaitedJobs.add(successor, 1)
+			awaitedJobs.add(id, -1)
+			id = successor
+			status, err = q.Status(ctx, id)
+			continue
+		}
+		status.ID = successor
 		if err := receive(status); err != nil || hasEnded(status) {
 			return err
 		}

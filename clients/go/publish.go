@@ -49,8 +49,9 @@ type PublishOptions struct {
 	Unique string
 	// UniqueScope defaults to UntilAcked.
 	UniqueScope UniqueScope
-	// Replace debounces: a waiting job with the key Unique takes this data and these options. If
-	// that job is in flight, this message waits for it.
+	// Replace debounces: a job with the key Unique that was never delivered takes this data and these
+	// options. Otherwise this message is a new job, which waits while the earlier one is in flight or
+	// waits for a job set, and else removes it.
 	Replace bool
 	// DelayMax is, with Replace, the longest delay after the first undelivered publish.
 	DelayMax time.Duration
@@ -106,7 +107,7 @@ type Published struct {
 	ID string
 	// Duplicate means that nothing was stored, because of PublishOptions.ID or Unique.
 	Duplicate bool
-	// Replaced means that a waiting job took the data, because of PublishOptions.Replace.
+	// Replaced means that PublishOptions.Replace has changed or removed a waiting job.
 	Replaced bool
 }
 

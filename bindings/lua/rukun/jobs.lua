@@ -235,6 +235,18 @@ local function wait_for_end(client, operation, fields, timeout_ms, now)
     return wait_until(has_ended, client, operation, fields, end_of(timeout_ms, now), now)
 end
 
+-- Returns read(id), unless that job was replaced. The status of its last successor has an `id`.
+local function read_successor(read, id)
+    local status, message, code, details = read(id)
+    while status and status.replaced_by do
+        id = status.replaced_by
+        status, message, code, details = read(id)
+        if status then status.id = id end
+    end
+    if status then return status end
+    return nil, message, code, details
+end
+
 -- The status after `last`, nothing if the job is gone, or nil, message, code, details.
 local function next_update(queue, id, last, ends, now)
     local function has_changed(status) return status.revision ~= last.revision end
@@ -379,24 +391,31 @@ function jobs.extend_queue(class, now)
     with(class, Queue)
 
     --- Like status, once the job is done, dead or removed, or after `timeout` seconds (nil: never).
+    --- If the job is replaced, the wait continues with its successor, whose status has an `id`.
     function class:wait(id, timeout)
-        return wait_for_end(self.client, "queue.job", { topic = self.topic, id = id },
-                            options_of.wait(timeout, "timeout"), now)
+        local ends = end_of(options_of.wait(timeout, "timeout"), now)
+        return read_successor(function(current)
+            return wait_until(has_ended, self.client, "queue.job",
+                              { topic = self.topic, id = current }, ends, now)
+        end, id)
     end
 
     --- An iterator over the job's status, now and whenever its state, attempts or progress change,
     --- until it has ended. Without keep_ms, an ack or a removal ends the loop without a status.
     --- After an error or `timeout` seconds, it yields false, message, code, and then ends.
+    --- If the job is replaced, the statuses of its successor follow instead of its removal.
     function class:updates(id, timeout)
         local ends, last = end_of(options_of.wait(timeout, "timeout"), now), nil
         return function()
             if last == false or last and has_ended(last) then return nil end
-            local status, message, code, details
-            if last then
-                status, message, code, details = next_update(self, id, last, ends, now)
-            else
-                status, message, code, details = self:status(id)
-            end
+            local followed = last and last.id
+            local status, message, code, details = read_successor(function(current)
+                if last and current == (followed or id) then
+                    return next_update(self, current, last, ends, now)
+                end
+                return self:status(current)
+            end, followed or id)
+            if status then status.id = status.id or followed end
             last = status or false
             if status or not message then return status end
             return false, message, code, details

@@ -1,15 +1,14 @@
 -- A job that waits for a job set: job:wait_for.
 --
--- The job is snoozed, and the thread of librukun wakes it when the set has ended. Its handler then
--- runs again from the start. Meanwhile the sets that it needs are retained: those that its handler
--- has submitted or waited for, and the newest ones that the client has submitted elsewhere.
+-- The cluster holds the job until the set has ended. Its handler then runs again from the start.
+-- Meanwhile the sets that it needs are retained: those that its handler has submitted or waited
+-- for, and the newest ones that the client has submitted elsewhere.
 
 local core = require "rukun.calls"
 local notices = require "rukun.notices"
 local versions = require "rukun.versions"
 
-local SNOOZE_SECONDS_MIN, SNOOZE_SECONDS_MAX = 20, 300
-local SNOOZE_SHARE = 4 -- of the set's age
+local OTHERS_MAX = 1000 -- in one queue.wait_for
 local UNOWNED_MAX = 256
 local RELEASE_TTL_MS = 100
 
@@ -53,12 +52,24 @@ local function retain(set, owner)
     return nil, message, code, details
 end
 
--- The unowned sets may belong to other jobs, so any job can release them.
-local function retain_all(job)
+-- Returns the request, and retains the handler's sets that do not fit into it.
+local function request_of(job, awaited)
+    local topics, names = {}, {}
     for _, set in ipairs(job.sets) do
-        local ok, message, code, details = retain(set, job.message_id)
-        if not ok then return nil, message, code, details end
+        local is_other = set.topic ~= awaited.topic or set.name ~= awaited.name
+        if is_other and #names < OTHERS_MAX then
+            topics[#topics + 1], names[#names + 1] = set.topic, set.name
+        elseif is_other then
+            local ok, message, code, details = retain(set, job.message_id)
+            if not ok then return nil, message, code, details end
+        end
     end
+    return { id = job.id, to = awaited.topic, jobset = awaited.name,
+             other_topics = topics[1] and topics, other_jobsets = names[1] and names }
+end
+
+-- The unowned sets may belong to other jobs, so any job can release them.
+local function retain_unowned(job)
     local unowned = job.client.unowned_sets
     for _ = 1, #unowned do
         local set = table.remove(unowned)
@@ -84,68 +95,22 @@ function nesting.release(job)
     end)
 end
 
--- Later jobs are checked after later snoozes, when those before them have ended.
-local function first_pending_group(set)
-    local page = {}
-    local _, code
-    repeat
-        page, _, code = set:call("results", { state = "pending", limit = 1, after = page.after })
-    until not page or page.results[1] or not page.after
-    if not page or not page.results[1] then return nil, code end
-    page, _, code = set.client:call("queue.peek", { topic = set.topic, id = page.results[1].id })
-    return page and page.messages[1] and page.messages[1].group, code
-end
-
--- Why the set cannot end before the job, or nil.
-local function deadlock_of(job, set)
-    if job.topic ~= set.topic then return nil end
-    if job.jobset == set.name then
-        return string.format('the job cannot wait for its own job set "%s"', set.name)
-    end
-    if not job.group then return nil end
-    local group, code = first_pending_group(set)
-    if code == "forbidden" then
-        notices.once(job.topic .. ": without the permissions jobset.results and queue.peek, a " ..
-                     "job can wait forever for its own group", "deadlock " .. job.topic)
-    end
-    if group ~= job.group then return nil end
-    return string.format('job set "%s" has a job behind this one in group "%s"; give the ' ..
-                         "set's jobs another group or topic", set.name, group)
-end
-
--- The job runs again after its snooze even if its worker has died, and then waits again.
-local function snooze(job, set, info)
-    local age = math.max(os.time() - info.created_at / 1000, 0)
-    local seconds = math.min(math.max((age + 1) / SNOOZE_SHARE, SNOOZE_SECONDS_MIN),
-                             SNOOZE_SECONDS_MAX) -- os.time() rounds down
-    local ends = core.clock_now() + seconds
-    local ok, message, code, details = job:snooze(seconds)
-    if not ok then return nil, message, code, details end
-    -- A rerun that checked as often as a first wait would never slow down.
-    local waited = job.attempt > job.failures + 1 and age or 0
-    ok, message, code, details = core.queue_wake_after(
-        job.client.handle, job.topic, job.message_id, set.topic, set.name,
-        math.floor(math.max(ends - core.clock_now(), 0) * 1000), math.floor(waited * 1000))
-    if not ok then return nil, message, code, details end
-    job.is_waiting = true
-    return nil, string.format('the job is snoozed until job set "%s" has ended', set.name),
-           "cancelled", { outcome = "not_done" }
-end
-
---- See Job:wait_for.
-function nesting.wait_for(job, set)
+--- See Job:wait_for. settle(job, request) sends queue.wait_for.
+function nesting.wait_for(job, set, settle)
     nesting.add(job, set)
     job.has_waited = true
     without(job.client, set)
     local info, message, code, details = set:info()
     if not info then return nil, message, code, details end
     if info.ended_at then return info end
-    message = deadlock_of(job, set)
-    if message then return nil, message, "deadlock", { outcome = "not_done" } end
-    local ok
-    ok, message, code, details = retain_all(job)
+    local request, ok
+    request, message, code, details = request_of(job, set)
+    if request then ok, message, code, details = retain_unowned(job) end
+    if ok then ok, message, code, details = settle(job, request) end
     if not ok then return nil, message, code, details end
-    return snooze(job, set, info)
+    job.is_waiting = true
+    return nil, string.format('the job is snoozed until job set "%s" has ended', set.name),
+           "cancelled", { outcome = "not_done" }
 end
 
 return nesting

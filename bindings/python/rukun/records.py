@@ -22,7 +22,7 @@ class _Published(NamedTuple):
 class Published(_Published):
     """Unpacks as (id, duplicate)."""
 
-    #: A waiting job took the data, because of `replace`.
+    #: A waiting job took the data or was removed, because of `replace`.
     replaced: bool = False
 
     @classmethod
@@ -157,6 +157,13 @@ class Failure(_Failure, total=False):
     reason: str
 
 
+class WaitingFor(TypedDict):
+    """A job set."""
+
+    topic: str
+    name: str
+
+
 @dataclasses.dataclass(frozen=True)
 class JobStatus:
     """The fields from `consumer` on are recorded only if the topic has `keep_ms`."""
@@ -173,9 +180,14 @@ class JobStatus:
     progress: Any = None
     result: Any = None
     tries: list[Failure] = dataclasses.field(default_factory=list)
-    #: The message ID. Only `Queue.status_by_key` sets it.
+    #: The message ID. Only `Queue.status_by_key` sets it, and a wait that followed `replaced_by`.
     id: str | None = None
     tenant: str | None = None
+    #: The message ID of the debounced job that has removed this one.
+    replaced_by: str | None = None
+    #: The set of its last `Job.wait_for`, until the job fails or ends. It does not need `keep_ms`.
+    #: The job is waiting while its state is "delayed".
+    waiting_for: WaitingFor | None = None
 
     @property
     def has_ended(self) -> bool:

@@ -21,16 +21,4 @@ RUKUN_API const uint64_t *rukun_near_board(const rukun_near *near, size_t *count
 RUKUN_API size_t rukun_near_place(const rukun_near *near, const char *key);
 /* When the value expires or becomes stale, by that clock; UINT64_MAX: never. */
 RUKUN_API uint64_t rukun_value_until(const rukun_value *value);
-
-/* --- jobs that wait for a job set */
-
-/* For a job that you have just snoozed for snooze_ms. The client's own thread makes it
- * ready as soon as the job set has ended, which needs the permissions jobset.info and
- * queue.redrive. It sends no request now. age_ms: how long the job has waited for the set
- * before. The client checks less often as that time grows. See rukun_work_wait_for. */
-RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_wake_after(
-    rukun_client *client, const char *topic, const char *message_id, const char *set_topic,
-    const char *set_name, uint64_t snooze_ms, uint64_t age_ms, rukun_error *err);
-/* Makes all such jobs ready in the background, so that other workers take over the wait. */
-RUKUN_API void rukun_queue_wake_all(rukun_client *client);
 #endif

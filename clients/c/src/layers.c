@@ -160,7 +160,6 @@ static void tick(struct rukun_client *client, uint64_t now, bool is_thread)
     rk_drain_tick(client, now);
     rk_drain_limit_tick(client, now);
     rk_pools_tick(client, now);
-    rk_waker_tick(client, now);
     rk_session_tick(client, now);
     rk_keepalive_tick(client, now);
     rk_acks_tick(client, now);
@@ -175,7 +174,6 @@ static uint64_t next_tick(struct rukun_client *client)
     uint64_t jobs_ms = rk_sooner(rk_keepalive_next(client), rk_acks_next(client));
     jobs_ms = rk_sooner(jobs_ms, rk_drain_limit_next(client));
     jobs_ms = rk_sooner(jobs_ms, rk_pools_next(client));
-    jobs_ms = rk_sooner(jobs_ms, rk_waker_next(client));
     return rk_sooner(rk_sooner(rk_session_next(client), jobs_ms),
                      rk_sooner(rk_near_next(client), rk_told_next(client)));
 }

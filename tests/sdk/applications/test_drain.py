@@ -174,3 +174,20 @@ def test_a_frozen_clock_changes_neither_the_order_nor_the_timeouts(app, topic, f
     freeze()
     assert drain(app) == {"done": 4, "dead": 1}
     assert runs == ["welcome", "tips", "end", "survey"]
+
+
+def test_a_pipeline_of_parents_and_their_sets_ends(app, topic):
+    queue, ended = app.client.queue, []
+
+    def split(job, into):
+        parts = queue(f"{topic}/{into}").jobset(job.message_id)
+        parts.submit(range(3))
+        ended.append((job.topic, job.wait_for(parts).done))
+
+    app.handler(topic)(lambda job: split(job, "pages"))
+    app.handler(f"{topic}/pages")(lambda job: split(job, "lines"))
+    app.handler(f"{topic}/lines")(lambda job: None)
+    for number in range(1, 6):
+        queue(topic).publish(number)
+        drain(app)
+        assert ended[4 * number - 4:] == [(f"{topic}/pages", 3)] * 3 + [(topic, 3)]

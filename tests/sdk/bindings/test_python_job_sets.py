@@ -101,3 +101,22 @@ def test_a_job_waits_for_sets_on_two_topics(queue: rukun.Queue) -> None:
     app.run(stop=stop)
     assert totals == [3, 3]
     assert sorted(ran) == [(topic.topic, number) for topic in topics for number in range(3)]
+
+
+def test_a_job_outside_a_worker_continues_after_a_deadlock(queue: rukun.Queue) -> None:
+    (jobset := queue.jobset("own")).submit([1])
+    job, = queue.take(keepalive=True)
+    with job, pytest.raises(rukun.Deadlock):
+        job.wait_for(jobset)
+    assert jobset.info().done == 1
+
+
+def test_a_ticket_gives_the_result_of_the_job_that_replaces_its_job(queue: rukun.Queue) -> None:
+    queue.configure(keep_ms=600_000)
+    first = queue.publish(1, unique="doc", replace=True)
+    queue.take()[0].nack(600)
+    second = queue.publish(2, unique="doc", replace=True)
+    queue.take()[0].ack(20)
+    ticket = rukun.Task(queue.topic, int, result=int).ticket(queue._client, first)
+    assert ticket.status().replaced_by == second
+    assert ticket.result() == 20

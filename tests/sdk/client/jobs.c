@@ -321,6 +321,7 @@ static void test_job_controls(void)
     rukun_list_free(list);
     CHECK(rukun_pending_number(AWAIT(queue_cancel, id)) == 0);
     CHECK(rukun_queue_cancel(client, NULL, &deleted, &err) == RUKUN_EINVAL);
+    CHECK(rukun_queue_wait(&list, client, NULL, 1, &err) == RUKUN_EINVAL);
     rukun_deliveries_free(failed);
 }
 

@@ -63,3 +63,53 @@ def test_the_messages_of_a_batch_are_debounced(sdk: Sdk) -> None:
     first, second = client.do("queue.publish_many", topic=topic, items=[encode(1), encode(2)],
                               own=[KEY, KEY])["message_ids"]
     assert first == second and client.take(topic).data == 2
+
+
+def fail_and_replace(sdk: Sdk, topic: str) -> str:
+    """The topic's job gets a successor, whose message ID this returns."""
+    sdk.admin("queue.nack", id=sdk.admin("queue.consume", topic=topic)["id"], delay_ms=LONG_MS)
+    return str(sdk.admin("queue.publish", topic=topic, data="edit",
+                         unique={"key": "doc", "replace": True})["id"])
+
+
+@pytest.mark.needs("job_controls")
+def test_a_wait_follows_the_jobs_that_replace_its_job(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), sdk.topic(keep_ms=LONG_MS)
+    client = sdk.connect(proxy)
+    first = {"topic": topic, "message_id": client.publish(topic, "draft", **KEY)}
+    waiting = client.start("queue.wait", **first, wait_ms=LONG_MS)
+    sdk.wait(lambda: proxy.exchanges("queue.job"), "the wait")
+    second, last = fail_and_replace(sdk, topic), fail_and_replace(sdk, topic)
+    sdk.wait(lambda: any(it.request["id"] == last for it in proxy.exchanges("queue.job")),
+             "the wait for the last job")
+    assert all(0 < it.request["wait_ms"] <= LONG_MS for it in proxy.exchanges("queue.job"))
+
+    status = client.do("queue.status", **first)
+    assert (status["state"], status["replaced_by"]) == ("removed", second)
+    status = client.do("queue.wait", **first, wait_ms=0)
+    assert (status["state"], status["successor"]) == ("ready", last)
+    sdk.admin("queue.ack", id=sdk.admin("queue.consume", topic=topic)["id"], value="indexed")
+    status = waiting.result()
+    assert (status["state"], status["successor"], status["result"]) == ("done", last, "indexed")
+
+
+def test_the_updates_continue_with_the_successor(sdk: Sdk) -> None:
+    client, topic = sdk.connect(), sdk.topic(keep_ms=LONG_MS)
+    first = client.publish(topic, "draft", **KEY)
+    sdk.admin("queue.nack", id=sdk.admin("queue.consume", topic=topic)["id"], delay_ms=LONG_MS)
+    updates = client.start("queue.updates", topic=topic, message_id=first)
+
+    def sees(state: str, attempts: int) -> None:
+        assert updates.event() == {"state": state, "attempts": attempts, "progress": None}
+
+    sees("delayed", 1)
+    assert client.publish(topic, "edit", **KEY) != first
+    sees("ready", 0)
+    delivery = sdk.admin("queue.consume", topic=topic, visibility_ms=LONG_MS)["id"]
+    sees("in_flight", 1)
+    sdk.admin("queue.ack", id=delivery)
+    sees("done", 1)
+    updates.result()
+    updates = client.start("queue.updates", topic=topic, message_id=first)
+    sees("done", 1)
+    updates.result()

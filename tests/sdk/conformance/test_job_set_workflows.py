@@ -130,9 +130,9 @@ def test_a_dead_job_is_repaired(sdk: Sdk, data: Any) -> None:
     assert sdk.admin("jobset.info", **key)["done"] == 1
 
 
-@pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.parametrize("is_restarted", [False, True])
 @needs("wait_for")
-def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: bool) -> None:
+def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_restarted: bool) -> None:
     client, key = sdk.connect(), key_of(sdk, deliveries_max=1)
     client.publish(key["topic"], "parent")
     submit(client, key, ["child"]).result()
@@ -143,7 +143,7 @@ def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: boo
         assert (job.data, job.failures) == (data, 0)
         worker.control("resume", job=job.id, **action)
 
-    if is_replaced:  # the child is out of the workers' reach
+    if is_restarted:  # the child is out of the workers' reach
         parent = Job(sdk.process, worker.event())
         child = sdk.connect().take(key["topic"])
         worker.control("resume", job=parent.id, wait_for_set=key)
@@ -151,8 +151,6 @@ def test_a_job_waits_for_a_set_without_holding_a_slot(sdk: Sdk, is_replaced: boo
         worker.control("stop")
         worker.result()
         worker = sdk.connect().start("queue.run", topic=key["topic"], concurrency=1)
-        run("parent", wait_for_set=key)
-        sdk.wait_for_stats(key["topic"], delayed=1)
         child.do("job.ack")
     else:
         run("parent", wait_for_set=key)
@@ -191,23 +189,9 @@ def test_a_wait_that_cannot_end_fails(sdk: Sdk, child_group: str | None, error: 
 
 
 @needs("wait_for")
-def test_a_forbidden_deadlock_check_is_reported(sdk: Sdk) -> None:
-    proxy, key = sdk.proxy(), key_of(sdk)
-    proxy.script("jobset.results", Reject("forbidden"))
-    sdk.admin("jobset.open", **key)
-    sdk.admin("queue.publish", topic=key["topic"], data="parent", group="a")
-    worker = sdk.connect(proxy).start("queue.run", topic=key["topic"], concurrency=1)
-    worker.control("resume", job=Job(sdk.process, worker.event()).id, wait_for_set=key)
-    sdk.wait_for_stats(key["topic"], delayed=1, failed=0)
-    sdk.wait(lambda: "jobset.results and queue.peek" in sdk.process.read_log(), "the warning")
-    worker.control("stop")
-    worker.result()
-
-
-@needs("wait_for")
 def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
     proxy, slow, parents = sdk.proxy(), key_of(sdk), sdk.name("parents")
-    proxy.script("jobset.retain", Reject("not_found"), Reject("forbidden"))  # 0.4.0; a narrow role
+    proxy.script("jobset.retain", Reject("forbidden"))
     client = sdk.connect(proxy, sdk.spawn())  # A process warns only once.
     submit(sdk.connect(), slow, ["child"]).result()
     submit(client, slow | {"name": "of no handler"}, []).result()
@@ -218,7 +202,8 @@ def test_a_waiting_job_retains_the_sets_that_it_has_submitted(sdk: Sdk) -> None:
         "submit": [{"name": "fast", "count": 0}]})
     sdk.wait_for_stats(parents, delayed=1, failed=0)
     assert [(it.request["name"], it.request["owner"]) for it in proxy.exchanges("jobset.retain")] \
-        == [("fast", parent.message_id), ("import", parent.message_id), ("of no handler", "*")]
+        == [("of no handler", "*")]
+    assert proxy.exchanges("queue.wait_for")[0].request["other_jobsets"] == ["fast"]
     sdk.wait(lambda: "permission jobset.retain" in client.process.read_log(), "the warning")
     worker.control("stop")
     worker.result()
@@ -249,9 +234,9 @@ def test_the_newest_sets_of_no_handler_are_retained_after_an_error(sdk: Sdk) -> 
 @needs("wait_for")
 @pytest.mark.parametrize("verb", ["ack", "cancel"])
 def test_a_rerun_accepts_a_shorter_list_or_a_cancelled_set(sdk: Sdk, verb: str) -> None:
-    proxy, topic, parents = sdk.proxy(), sdk.topic(), sdk.topic("parents", deliveries_max=1)
+    topic, parents = sdk.topic(), sdk.topic("parents", deliveries_max=1)
     name = sdk.admin("queue.publish", topic=parents, data="parent")["id"] + "/first"
-    worker = sdk.connect(proxy).start("queue.run", topic=parents, concurrency=1)
+    worker = sdk.connect().start("queue.run", topic=parents, concurrency=1)
 
     def run(count: int) -> None:
         worker.control("resume", job=worker.event()["id"], wait_for_set={
@@ -259,7 +244,6 @@ def test_a_rerun_accepts_a_shorter_list_or_a_cancelled_set(sdk: Sdk, verb: str) 
 
     run(2)
     sdk.wait_for_stats(parents, delayed=1)
-    assert proxy.exchanges("queue.return")[0].request["delay_ms"] == 20_000
     if verb == "ack":
         sdk.admin("queue.ack", ids=[job["id"] for job in take_all(sdk, topic)])
     else:
@@ -269,21 +253,6 @@ def test_a_rerun_accepts_a_shorter_list_or_a_cancelled_set(sdk: Sdk, verb: str) 
     sdk.wait_for_stats(topic, published=2)
     worker.control("stop")
     worker.result()
-
-
-@needs("wait_for")
-def test_the_jobs_that_wait_for_one_set_are_woken_together(sdk: Sdk) -> None:
-    proxy, key, parents, count = sdk.proxy(), key_of(sdk), sdk.topic("parents"), 30
-    sdk.admin("jobset.open", **key)
-    sdk.admin("queue.publish", topic=parents, messages=[{"data": n} for n in range(count)])
-    worker = sdk.connect(proxy).start("queue.run", topic=parents, concurrency=1)
-    for _ in range(count):
-        worker.control("resume", job=worker.event()["id"], wait_for_set=key)
-    sdk.wait_for_stats(parents, delayed=count)
-    worker.control("stop")  # which leaves the waiting to other workers
-    worker.result()
-    sdk.wait_for_stats(parents, ready=count)
-    assert len(proxy.exchanges("queue.redrive")) < count
 
 
 @pytest.mark.parametrize("concurrency", [1, 4])

@@ -243,35 +243,3 @@ def test_sigterm_ends_the_poll_and_sets_the_stop_event(sdk):
     script.poll()
     script.client.process.signal(signal.SIGTERM)
     assert script.run.result().get("stopped", True)  # Lua has no such event.
-
-
-@needs("wait_for")
-class TestWaitingParents:
-    def waiting(self, sdk):
-        script = Worker(sdk, methods=["queue.redrive"], client={"deadline_ms": LONG_MS})
-        key = {"topic": sdk.topic("rows"), "name": "rows"}
-        sdk.admin("jobset.open", **key)
-        script.runs("parent")
-        script.handler_ends("parent", wait_for_set=key)
-        snooze = script.expect("queue.return", delay_ms=20_000)
-        snooze.forward()
-        return script, key, snooze
-
-    def test_a_stopping_worker_first_wakes_its_waiting_jobs(self, sdk):
-        script, _, _ = self.waiting(sdk)
-        script.poll()
-        script.run.control("stop")
-        redrive = script.expect("queue.redrive")
-        if script.run.finished.wait(0.3):  # Then the client sends it in the background.
-            assert not script.client.start("close").finished.wait(0.3)
-        redrive.forward()
-        script.run.result()
-
-    def test_the_watch_ends_with_the_snooze(self, sdk):
-        """Another worker may have the job by then."""
-        script, key, snooze = self.waiting(sdk)
-        snooze.after(25_000)
-        script.intercept("jobset.info")
-        sdk.admin("jobset.cancel", **key)
-        snooze.after(31_000)
-        script.forbid("jobset.info", "queue.redrive")

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from .. import errors, records
 from .._base import values
+from . import waits
 
 T = TypeVar("T")
 Steps = Generator[tuple[str, dict[str, Any]], dict[str, Any], T]
@@ -118,14 +119,26 @@ def cancel(topic: str, **job: str) -> Steps[bool]:
         return False
 
 
+def end_of(timeout: values.Duration | None) -> float:
+    return time.monotonic() + (math.inf if timeout is None else values.seconds(timeout, "timeout"))
+
+
 def wait(topic: str, id: str, timeout: values.Duration | None) -> Steps[dict[str, Any]]:
-    return wait_for("queue.job", {"topic": topic, "id": id}, records.ENDED_STATES, timeout)
+    """Follows `replaced_by`. The status of a successor has its `id`."""
+    until = end_of(timeout)
+    successor: dict[str, str] = {}
+    while True:
+        with waits.awaiting(id):
+            job = yield from wait_until("queue.job", {"topic": topic, "id": id},
+                                        records.ENDED_STATES, until)
+        if "replaced_by" not in job:
+            return job | successor
+        id = successor["id"] = job["replaced_by"]
 
 
-def wait_for(operation: str, key: dict[str, Any], states: tuple[str, ...],
-             timeout: values.Duration | None) -> Steps[dict[str, Any]]:
+def wait_until(operation: str, key: dict[str, Any], states: tuple[str, ...],
+               until: float) -> Steps[dict[str, Any]]:
     """A node can respond before the time is up, and limits the wait of one request."""
-    until = time.monotonic() + (math.inf if timeout is None else values.seconds(timeout, "timeout"))
     while True:
         began = time.monotonic()
         seconds = min(max(until - began, 0), _WAIT_SECONDS_MAX)

@@ -11,7 +11,7 @@ from .._base import values
 from .._base.values import Duration
 from .._connection import paging
 from ..records import JobSetInfo
-from ._attempts import nesting, requests, sending, waiting
+from ._attempts import requests, sending, waiting
 from ._attempts.base_job import P, BaseJob, Snooze
 from .jobset import JobSet
 from .messages import Message
@@ -92,9 +92,10 @@ class Job(BaseJob, Generic[P]):
         waiting.begin(self, jobset._key)
         if (info := jobset.info()).has_ended:
             return info
-        began = paging.run(waiting.prepare_snooze(self, jobset._key), self._attempt.client.call)
-        self.snooze(seconds := nesting.snooze_seconds(info))
-        raise waiting.wake_after(self, jobset._key, info, began, seconds)
+        request = paging.run(waiting.prepare(self, jobset._key), self._attempt.client.call)
+        with waiting.declining(self):
+            sending.settle(self, request)
+        raise Snooze(waiting.SNOOZE_SECONDS)
 
     def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds. A

@@ -12,7 +12,7 @@ from .._base import values
 from .._base.values import Duration
 from .._connection import paging
 from .._connection.calls import Calls, until_over
-from ._attempts import nesting, requests, sending, sending_async, settlements, waiting
+from ._attempts import requests, sending, sending_async, settlements, waiting
 from ._attempts.base_job import P, BaseJob, Snooze
 from ._attempts.settlements import counts_from_call
 from .jobset_async import JobSet
@@ -76,11 +76,10 @@ class Job(BaseJob, Generic[P]):
         waiting.begin(self, key := jobset._inner._key)
         if (info := await jobset.info()).has_ended:
             return info
-        began = await paging.run_async(waiting.prepare_snooze(self, key), self._calls.call)
-        seconds = nesting.snooze_seconds(info)
-        await sending_async.settle(self._calls, self, requests.snooze(self, seconds),
-                                   is_cancellable=True)
-        raise waiting.wake_after(self, key, info, began, seconds)
+        request = await paging.run_async(waiting.prepare(self, key), self._calls.call)
+        with waiting.declining(self):
+            await sending_async.settle(self._calls, self, request, is_cancellable=True)
+        raise Snooze(waiting.SNOOZE_SECONDS)
 
     async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,

@@ -259,8 +259,9 @@ class Queue(Consumer):
             has seen a higher one.
         tenant: within a priority, the tenants of a topic take turns. Each has its own IDs and keys.
         jobset: the name of an open job set that the message joins.
-        replace: debounces. A waiting job with the key `unique` takes this data and these options.
-            If that job is in flight, this message waits for it.
+        replace: debounces. A job with the key `unique` that was never delivered takes this data and
+            these options. Otherwise this message is a new job, which waits while the earlier one is
+            in flight or waits for a job set, and else removes it.
         delay_max: with `replace`, the longest delay after the first undelivered publish.
 
         OutcomeUnknown: perhaps published; the same call with the same `id` is harmless."""
@@ -392,19 +393,19 @@ class Queue(Consumer):
 
     def status(self, id: str) -> records.JobStatus:
         """`job` as a typed record."""
-        return self.wait(id, timeout=0)
+        return self._status(self._client.call("queue.job", topic=self._topic, id=id))
 
     def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
         """Returns the job's status once it is done, dead or removed, or its current status after
-        `timeout` seconds. In a topic without keep_ms, the end of a job raises NotFound."""
-        with waits.awaiting(id):
-            return self._status(paging.run(paging.wait(self._topic, id, timeout),
-                                           self._client.call))
+        `timeout` seconds. In a topic without keep_ms, the end of a job raises NotFound.
+        If the job is replaced, the wait continues with its successor, whose status has an `id`."""
+        return self._status(paging.run(paging.wait(self._topic, id, timeout), self._client.call))
 
     def updates(self, id: str, timeout: Duration | None = None) -> Iterator[records.JobStatus]:
         """Yields the job's status, and again whenever its state, attempts or progress change, until
         it has ended. A slow reader skips to the latest status. In a topic without keep_ms, an ack
-        or a removal ends the iteration without a status. Raises TimeoutError after `timeout`."""
+        or a removal ends the iteration without a status. Raises TimeoutError after `timeout`.
+        If the job is replaced, the statuses of its successor follow instead of its removal."""
         return Updates(self._topic, id, timeout, self._status).blocking(self._client.call)
 
     def _status(self, response: dict[str, Any]) -> records.JobStatus:

@@ -12,7 +12,7 @@ from .. import _rukun, errors, records
 from .._base import values
 from .._base.tenancy import NoTenant
 from .._base.values import Duration
-from .._connection import paging, tracing, waits
+from .._connection import paging, tracing
 from .._connection.calls import Calls
 from ..limiters.limiter_async import Limiter
 from . import queue as _queue, queues as _queues
@@ -269,12 +269,11 @@ class Queue(Consumer):
         return self._inner._decoded(await self._call("queue.job", id=id), "progress", "result")
 
     async def status(self, id: str) -> records.JobStatus:
-        return await self.wait(id, timeout=0)
+        return self._inner._status(await self._call("queue.job", id=id))
 
     async def wait(self, id: str, timeout: Duration | None = None) -> records.JobStatus:
-        with waits.awaiting(id):
-            return self._inner._status(
-                await paging.run_async(paging.wait(self.topic, id, timeout), self._calls.call))
+        return self._inner._status(
+            await paging.run_async(paging.wait(self.topic, id, timeout), self._calls.call))
 
     def updates(self, id: str,
                 timeout: Duration | None = None) -> AsyncIterator[records.JobStatus]:

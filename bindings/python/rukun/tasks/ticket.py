@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from .. import errors
 from .._base import values
 from .._base.values import Duration
-from .._connection import paging, waits
+from .._connection import paging
 from ..queues._requests.updates import Updates
 from ..records import JobStatus
 from ._schema import Schema
@@ -37,19 +37,20 @@ class _Ticket(Generic[R]):
         return dataclasses.replace(
             status, result=self._results.decode(values.to_json(status.result).encode()))
 
-    def _wait(self, timeout: Duration | None) -> paging.Steps[JobStatus]:
-        with waits.awaiting(self.id):
-            try:
-                return self._status((yield from paging.wait(self.topic, self.id, timeout)))
-            except errors.NotFound as error:
-                # The node recommends queue.configure, which the task would overwrite.
-                error.args = (f"job {self.id} of {self.topic!r} has ended and its result has "
-                              "expired, or it never existed; Task(keep=) sets how long a result "
-                              "stays",)
-                raise
+    def _read(self, steps: paging.Steps[dict[str, Any]]) -> paging.Steps[JobStatus]:
+        try:
+            return self._status((yield from steps))
+        except errors.NotFound as error:
+            # The node recommends queue.configure, which the task would overwrite.
+            error.args = (f"job {self.id} of {self.topic!r} has ended and its result has "
+                          "expired, or it never existed; Task(keep=) sets how long a result stays",)
+            raise
+
+    def _job(self) -> paging.Steps[dict[str, Any]]:
+        return (yield "queue.job", {"topic": self.topic, "id": self.id})
 
     def _result(self, timeout: Duration | None) -> paging.Steps[R]:
-        status = yield from self._wait(timeout)
+        status = yield from self._read(paging.wait(self.topic, self.id, timeout))
         if not status.has_ended:
             raise TimeoutError(f"job {self.id} of {self.topic!r} is still {status.state}")
         if status.state != "done":
@@ -68,13 +69,13 @@ class Ticket(_Ticket[R]):
     _client: Client
 
     def result(self, timeout: Duration | None = None) -> R:
-        """Waits for the job's result. Raises JobFailed if the job is dead or was removed, and
-        TimeoutError after `timeout` seconds."""
+        """Waits for the result of the job, or of the job that replaces it. Raises JobFailed if that
+        is dead or was removed, and TimeoutError after `timeout` seconds."""
         return paging.run(self._result(timeout), self._client.call)
 
     def status(self) -> JobStatus:
         """As `Queue.status`, with a typed result."""
-        return paging.run(self._wait(0), self._client.call)
+        return paging.run(self._read(self._job()), self._client.call)
 
     def updates(self, timeout: Duration | None = None) -> Iterator[JobStatus]:
         """As `Queue.updates`, with a typed result."""
@@ -94,7 +95,7 @@ class AsyncTicket(_Ticket[R]):
         return await paging.run_async(self._result(timeout), self._client.call)
 
     async def status(self) -> JobStatus:
-        return await paging.run_async(self._wait(0), self._client.call)
+        return await paging.run_async(self._read(self._job()), self._client.call)
 
     def updates(self, timeout: Duration | None = None) -> AsyncIterator[JobStatus]:
         return Updates(self.topic, self.id, timeout, self._status).asynchronous(self._client.call)

@@ -225,9 +225,11 @@ typedef struct rukun_peeked {
     uint32_t attempt;
     int priority;
     uint64_t published_at_ms;
-    uint64_t due_at_ms;     /* when its delay or visibility timeout expires */
-    uint64_t failed_at_ms;  /* when it became a dead letter, if that was recorded */
-    const char *unique_key; /* that it holds, or NULL */
+    uint64_t due_at_ms;            /* when its delay or visibility timeout expires */
+    uint64_t failed_at_ms;         /* when it became a dead letter, if that was recorded */
+    const char *unique_key;        /* that it holds, or NULL */
+    const char *waiting_for_topic; /* as in rukun_job */
+    const char *waiting_for_name;
 } rukun_peeked;
 
 /* Lists messages without consuming them. */
@@ -261,8 +263,15 @@ typedef struct rukun_job {
     rukun_message progress; /* its data is NULL if there is none */
     rukun_message result;   /* likewise */
     const char *revision;   /* it changes with the state, the attempts and the progress */
-    const char *message_id; /* set only by rukun_queue_status_by_key */
-    const char *tenant;     /* or NULL */
+    /* Set only by rukun_queue_status_by_key, and by a wait that has followed replaced_by.
+     */
+    const char *message_id;
+    const char *tenant;      /* or NULL */
+    const char *replaced_by; /* the debounced job that has removed this one, or NULL */
+    /* The job set of its last wait, until the job fails or ends; or NULL. The job is
+     * waiting while its state is "delayed". These two do not need keep_ms. */
+    const char *waiting_for_topic;
+    const char *waiting_for_name;
 } rukun_job;
 
 typedef struct rukun_failure {
@@ -280,13 +289,14 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_status(rukun_list **out,
                                                            const char *id,
                                                            rukun_error *err);
 /* Like rukun_queue_status, once the job has ended or wait_ms has passed. wait_ms may be
- * RUKUN_WAIT_FOREVER. */
+ * RUKUN_WAIT_FOREVER. If the job is replaced, the wait continues with its successor. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_wait(rukun_list **out,
                                                          rukun_client *client,
                                                          const char *id, uint64_t wait_ms,
                                                          rukun_error *err);
 /* Calls `receive` with the job's status, and again whenever its revision changes. A slow
- * receiver skips to the latest status. `job` is valid during the call.
+ * receiver skips to the latest status. `job` is valid during the call. If the job is
+ * replaced, the statuses of its successor follow instead of its removal.
  *
  * RUKUN_OK: the job has ended. Without keep_ms, an ack or a removal has no last status.
  * RUKUN_ETIMEOUT: wait_ms has passed, which may be RUKUN_WAIT_FOREVER. Any other status of

@@ -125,7 +125,7 @@ RUKUN_API rukun_status rukun_work_progress(rukun_work *work, const rukun_message
  * RUKUN_ECANCELLED: the job is snoozed until the set ends, and the handler must return. The
  * worker does not report that status. The job holds no thread meanwhile, and uses no
  * attempt. Its handler then runs again from the start. RUKUN_EDEADLOCK: the set needs this
- * job to end first. */
+ * job to end first, and the job stays in flight. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_work_wait_for(rukun_work *work,
                                                             const char *topic,
                                                             const char *name,

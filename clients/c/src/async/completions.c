@@ -139,10 +139,8 @@ static void end(struct rukun_pending *pending)
 static bool is_unfinished(const struct rukun_pending *pending, const struct rk_call *call)
 {
     if (call->status != RK_OK || call->is_problem || pending->steps != NULL) return false;
-    if (call->op == RK_OP_QUEUE_CONSUME)
-        return rk_call_has_wait_left(call) && rk_consume_count(call) == 0;
-    return call->op == RK_OP_QUEUE_JOB && pending->gives == RK_GIVES_LIST &&
-           rk_job_wait_continues(call);
+    return call->op == RK_OP_QUEUE_CONSUME && rk_call_has_wait_left(call) &&
+           rk_consume_count(call) == 0;
 }
 
 static void call_done(struct rk_call *call, void *context)

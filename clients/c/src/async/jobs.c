@@ -106,16 +106,20 @@ rukun_status rukun_queue_status_start(rukun_pending **out, rukun_client *client,
                                       const char *id, rukun_completions *to, void *context,
                                       rukun_error *err)
 {
-    return rukun_queue_wait_start(out, client, id, 0, to, context, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_job_call(&begin.call, client, id, NULL, 0, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, err);
 }
 
 rukun_status rukun_queue_wait_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t wait_ms, rukun_completions *to,
                                     void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context, NULL};
-    enum rk_status status = rk_job_call(&begin.call, client, id, wait_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, status, err);
+    struct rk_steps steps;
+    rk_steps_init(&steps, client, false);
+    return rk_pending_begin_steps(&(struct rk_begin){out, client, to, context, NULL},
+                                  &steps, RK_GIVES_LIST,
+                                  rk_job_wait_begin(&steps, id, wait_ms), err);
 }
 
 rukun_status rukun_lock_holders_start(rukun_pending **out, rukun_client *client,

@@ -5,6 +5,7 @@
 #ifndef RUKUN_JOBS_JOBS_H
 #define RUKUN_JOBS_JOBS_H
 
+#include "jobs/steps.h"
 #include "queue/queue.h"
 #include "util/unwind.h"
 
@@ -97,11 +98,12 @@ bool rk_is_awaited(rukun_client *client, const rukun_deliveries *deliveries, siz
 /* job.c */
 enum rk_status rk_cancel_call(struct rk_call **out, rukun_client *client, const char *id,
                               rukun_error *err);
-/* A wait can take several requests; see rk_job_wait_continues. */
+/* With a revision, the wait also ends when the job's differs. */
 enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const char *id,
-                           uint64_t wait_ms, rukun_error *err);
-/* Whether this successful call has a job that has not ended, and time left to wait. */
-bool rk_job_wait_continues(const struct rk_call *call);
+                           const char *revision, uint64_t wait_ms, rukun_error *err);
+
+/* job_wait.c. The result is steps->list. */
+enum rk_status rk_job_wait_begin(struct rk_steps *steps, const char *id, uint64_t wait_ms);
 
 /* redrive.c: one request, for at most RK_BATCH_MAX messages. */
 enum rk_status rk_redrive_call(struct rk_call **out, rukun_client *client,

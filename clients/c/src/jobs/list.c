@@ -15,6 +15,7 @@ enum column_kind {
     COLUMN_OPTIONAL, /* a message that stays empty if it is absent */
     COLUMN_JSON,     /* a value, as a JSON text */
     COLUMN_HEADERS,
+    COLUMN_ENTRY, /* headers, as the value of the one that words[0] names */
 };
 
 struct column {
@@ -50,6 +51,13 @@ struct rukun_list {
     {                                                                                      \
         COLUMN_WORD, offsetof(LINE, member), offsetof(ITEM, member), words                 \
     }
+#define ENTRY(from, to, words)                                                             \
+    {                                                                                      \
+        COLUMN_ENTRY, offsetof(LINE, from), offsetof(ITEM, to), words                      \
+    }
+#define WAITING_FOR                                                                        \
+    ENTRY(waiting_for, waiting_for_topic, topic_word),                                     \
+        ENTRY(waiting_for, waiting_for_name, name_word)
 #define TABLE(name, op, lines, count, ...)                                                 \
     static const struct column name##_columns[] = {__VA_ARGS__, {COLUMN_END, 0, 0, NULL}}; \
     static const struct table name = {RK_OP_##op,                                          \
@@ -61,6 +69,7 @@ struct rukun_list {
 
 static const char *const missed_words[] = {"once", "skip", "all", NULL};
 static const char *const overlap_words[] = {"allow", "skip", NULL};
+static const char *const topic_word[] = {"topic"}, *const name_word[] = {"name"};
 
 #define LINE struct rk_subscription_line
 #define ITEM rukun_subscription
@@ -113,7 +122,7 @@ TABLE(peeked_table, QUEUE_PEEK, messages, message_count, SAME(TEXT, message_id),
       SAME(TEXT, id), SAME(TEXT, state), SAME(MESSAGE, message), SAME(HEADERS, headers),
       SAME(TEXT, group), SAME(TEXT, tenant), SAME(U32, attempt), SAME(BYTE, priority),
       AS(U64, published_at, published_at_ms), AS(U64, due_at, due_at_ms),
-      AS(U64, failed_at, failed_at_ms), SAME(TEXT, unique_key));
+      AS(U64, failed_at, failed_at_ms), SAME(TEXT, unique_key), WAITING_FOR);
 #undef LINE
 #undef ITEM
 
@@ -138,6 +147,8 @@ static const struct column job_columns[] = {SAME(TEXT, topic),
                                             SAME(OPTIONAL, progress),
                                             SAME(OPTIONAL, result),
                                             SAME(TEXT, tenant),
+                                            SAME(TEXT, replaced_by),
+                                            WAITING_FOR,
                                             {COLUMN_END, 0, 0, NULL}};
 #undef LINE
 #undef ITEM
@@ -217,6 +228,15 @@ static enum rk_status headers_take(const rukun_header **out, rukun_list *list,
     return RK_OK;
 }
 
+static enum rk_status entry_take(const char **out, rukun_list *list,
+                                 const struct rk_headers *from, const char *name)
+{
+    for (uint32_t i = 0; i < from->count; i++)
+        if (rk_slice_is_equal(from->items[i].name, rk_slice_of_string(name)))
+            return text_take(out, list, from->items[i].value);
+    return RK_OK;
+}
+
 static enum rk_status message_take(rukun_message *out, rukun_list *list,
                                    const rukun_client *client, struct rk_value value)
 {
@@ -255,6 +275,7 @@ static enum rk_status column_take(void *to, rukun_list *list, const rukun_client
         return message_take(to, list, client, *(const struct rk_value *)from);
     case COLUMN_JSON: return json_take(to, list, *(const struct rk_value *)from);
     case COLUMN_HEADERS: return headers_take(to, list, from);
+    case COLUMN_ENTRY: return entry_take(to, list, from, column->words[0]);
     case COLUMN_U64: *(uint64_t *)to = *(const uint64_t *)from; break;
     case COLUMN_U32: *(uint32_t *)to = *(const uint32_t *)from; break;
     case COLUMN_INDEX: *(int64_t *)to = *(const int32_t *)from; break;

@@ -32,7 +32,6 @@ enum rk_status rk_set_state_take(struct rk_set_state *out, enum rk_status status
                                  .checksum = set->checksum,
                                  .incarnation = set->incarnation,
                                  .digest = set->digest,
-                                 .created_at_ms = set->created_at,
                                  .is_keyed = set->keyed};
     (void)snprintf(out->info.state, sizeof(out->info.state), "%.*s", (int)set->state.size,
                    (const char *)set->state.data);

@@ -8,7 +8,7 @@
 /* The state of a set, copied from a response. */
 struct rk_set_state {
     rukun_jobset_info info;
-    uint64_t added, checksum, incarnation, digest, created_at_ms;
+    uint64_t added, checksum, incarnation, digest;
     bool is_keyed;
 };
 

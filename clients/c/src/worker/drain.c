@@ -13,15 +13,12 @@ void rk_workers_init(struct rk_workers *workers)
     atomic_init(&workers->drain_end_ms, UINT64_MAX);
     atomic_init(&workers->ready_check_ms, UINT64_MAX);
     rk_cond_init(&workers->changed);
-    atomic_init(&workers->waker_check_ms, UINT64_MAX);
     rk_list_init(&workers->pools);
-    rk_list_init(&workers->waiters);
     rk_list_init(&workers->works);
 }
 
 void rk_workers_fini(struct rk_workers *workers)
 {
-    rk_waker_fini(workers);
     pthread_cond_destroy(&workers->changed);
 }
 

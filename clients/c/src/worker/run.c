@@ -133,7 +133,6 @@ static void run_end(void *context)
     (void)rukun_retry_use(caller->retry);
     if (rk_client_check(client, NULL) != RK_OK) return;
     rk_pool_leave(caller->runner);
-    rukun_queue_wake_all(client);
     rk_client_release(client);
 }
 

@@ -77,6 +77,8 @@ void rk_work_note(const struct rk_call *call, const struct rk_reply *reply)
 {
     struct rukun_client *client = call->client;
     if (!rk_op_settles(call->op) || client->workers->work_count == 0) return;
+    /* The handler may do without its wait, and its return then acks the job. */
+    if (reply->status == RK_EDEADLOCK) return;
     pthread_mutex_lock(&client->lock);
     rk_list_each (at, &client->workers->works) {
         struct rk_work *work = RK_CONTAINER(at, struct rk_work, link);

@@ -18,9 +18,8 @@ enum { RK_MIDDLEWARE_MAX = 64 };
 struct rk_workers {
     pid_t pid;
     atomic_bool is_draining;
-    atomic_bool has_dropped_progress, has_warned_of_retention, has_warned_of_deadlocks;
-    _Atomic uint64_t waker_check_ms; /* it changes only under the lock */
-    _Atomic uint64_t drain_end_ms;   /* UINT64_MAX: there is no time limit */
+    atomic_bool has_dropped_progress, has_warned_of_retention;
+    _Atomic uint64_t drain_end_ms; /* UINT64_MAX: there is no time limit */
     /* No later than the first ready_until_ms. It changes only under the lock. */
     _Atomic uint64_t ready_check_ms;
     bool has_announced_drain; /* (io) */
@@ -29,7 +28,6 @@ struct rk_workers {
     uint32_t requeue_count; /* of the jobs that were running then, while in flight */
     pthread_cond_t changed;
     struct rk_list pools;
-    struct rk_list waiters;   /* see waker.c */
     struct rk_list works;     /* those that are admitted, until they are settled */
     atomic_uint work_count;   /* can be read without the lock */
     atomic_uint acking_count; /* of those, how many wait for their plain ack */
@@ -72,7 +70,7 @@ struct rk_work {
     rukun_error rejection;          /* of the pending ack */
     struct rk_handler handler;
     bool has_waited; /* its ack then releases the handler's sets */
-    bool is_waiting; /* it is snoozed until a set ends */
+    bool is_waiting; /* the cluster holds it until a set ends */
     struct rk_buf late_progress;
     uint8_t late_encoding; /* RK_ENCODING_NONE: there is no such report */
 };
@@ -148,12 +146,6 @@ rukun_status rk_middleware_call(const struct rk_runner *runner, rukun_handler ha
 /* nesting.c */
 /* Ends the protection of an acked job's sets. After an error, it expires by itself. */
 void rk_nesting_release(struct rk_work *work);
-
-/* waker.c */
-/* (io) */
-void rk_waker_tick(struct rukun_client *client, uint64_t now);
-uint64_t rk_waker_next(struct rukun_client *client);
-void rk_waker_fini(struct rk_workers *workers);
 
 /* gate.c: which jobs may run beside each other. */
 enum rk_admission { RK_ADMIT, RK_ADMIT_ISOLATED, RK_RETURN, RK_RETURN_LATER };

@@ -38,11 +38,14 @@ export function whileAwaited<R>(key: string, result: Promise<R>): Promise<R> {
   return result.finally(() => add(-1));
 }
 
-/** @internal */
-export function awaitEnd<M extends "queue.job" | "jobset.info">(
-  core: Core, method: M, fields: Fields<M>, options: JobWaitOptions): Promise<Response<M>> {
+function endOf(options: JobWaitOptions): number {
   checkOptions(options, WAIT_OPTIONS);
-  const until = now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
+  return now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
+}
+
+/** @internal */
+export function awaitEnd<M extends "queue.job" | "jobset.info">(core: Core, method: M,
+  fields: Fields<M>, options: JobWaitOptions, until = endOf(options)): Promise<Response<M>> {
   const { signal, deadlineMs } = withHandlerSignal(options);
   const poll = async (): Promise<Response<M>> => {
     for (;;) {
@@ -57,12 +60,32 @@ export function awaitEnd<M extends "queue.job" | "jobset.info">(
   return core.observe(method, poll());
 }
 
+/** @internal See `Queue.wait`. */
+export async function awaitJob(core: Core, { topic, id }: { topic: string; id: string },
+  options: JobWaitOptions): Promise<Response<"queue.job">> {
+  const until = endOf(options);
+  const wait = (id: string): Promise<Response<"queue.job">> =>
+    whileAwaited(id, awaitEnd(core, "queue.job", { topic, id }, options, until));
+  let status = await wait(id);
+  while (status.replaced_by !== undefined) {
+    status = { ...await wait(status.replaced_by), id: status.replaced_by };
+  }
+  return status;
+}
+
 /** @internal See `Queue.updates`. */
 export async function* updates(core: Core, key: { topic: string; id: string },
   options: CallOptions): AsyncGenerator<Response<"queue.job">, void> {
   const { signal, deadlineMs } = withHandlerSignal(callOptions(options));
   let status = await core.request("queue.job", key, { signal, deadlineMs });
-  for (yield status; !FINAL_STATES.has(status.state); yield status) {
+  for (let successor = {}; ;) {
+    while (status.replaced_by !== undefined) {
+      successor = { id: status.replaced_by };
+      key = { ...key, ...successor };
+      status = await core.request("queue.job", key, { signal, deadlineMs });
+    }
+    yield { ...status, ...successor };
+    if (FINAL_STATES.has(status.state)) return;
     const { revision } = status;
     const fields = { ...key, after_revision: revision, wait_ms: POLL_MAX_MS };
     try {

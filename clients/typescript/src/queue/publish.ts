@@ -41,8 +41,9 @@ export interface UniqueOptions {
   /** How long the key is reserved: until the ack (default), the first delivery, or `dedupMs`. */
   uniqueUntil?: "acked" | "queued" | "window" | undefined;
   /**
-   * Debounces: a waiting job with the key `unique` takes this data and these options. If that job
-   * is in flight, this message waits for it.
+   * Debounces: a job with the key `unique` that was never delivered takes this data and these
+   * options. Otherwise this message is a new job, which waits while the earlier one is in flight or
+   * waits for a job set, and else removes it.
    */
   replace?: boolean | undefined;
   /** With `replace`, the longest delay after the first undelivered publish. */

@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallOptions, Core } from "../core/core";
 import { isRukunError } from "../errors";
 import { jobSetKey } from "./awaited";
+import { BATCH_MAX } from "./source";
 
 /** @internal */
 export interface SetName { topic: string; name: string }
@@ -21,7 +22,7 @@ export const currentJob =
   new AsyncLocalStorage<{ tenant: string | undefined; handlerSets(): HandlerSets }>();
 
 /**
- * The sets that a client has submitted outside any handler since a job last snoozed, oldest first.
+ * The sets that a client has submitted outside any handler since a job last waited, oldest first.
  * A job that was taken without a worker may need them.
  */
 const unownedSets = new WeakMap<Core, Map<string, SetName>>();
@@ -84,9 +85,15 @@ export class HandlerSets {
     return name.includes(this.owner);
   }
 
-  async retain(options: CallOptions): Promise<void> {
-    for (const set of this.sets.values()) await retain(this.core, set, this.owner, options);
+  /** Returns the fields of `queue.wait_for` for the other sets. Retains those that it cannot name. */
+  async retain(awaited: SetName,
+    options: CallOptions): Promise<{ other_topics?: string[]; other_jobsets?: string[] }> {
+    const others = [...this.sets.values()]
+      .filter(({ topic, name }) => topic !== awaited.topic || name !== awaited.name);
+    for (const set of others.splice(BATCH_MAX)) await retain(this.core, set, this.owner, options);
     await retainUnowned(this.core, options);
+    return others.length === 0 ? {} :
+      { other_topics: others.map((set) => set.topic), other_jobsets: others.map((set) => set.name) };
   }
 
   /** Ends the protection of an acked job's sets. After an error, it expires by itself. */

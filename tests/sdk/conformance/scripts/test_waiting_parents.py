@@ -7,50 +7,69 @@ from harness.conformance.scripts.worker import Worker
 pytestmark = pytest.mark.needs("wait_for")
 
 
-def waiting(sdk, age_ms):
-    """The handler has found a running set of about this age."""
-    script = Worker(sdk)
-    script.intercept("jobset.info", "jobset.retain", "queue.redrive")
-    script.unordered.add("jobset.info")
-    key = {"topic": sdk.topic("rows"), "name": "rows"}
+def waiting(sdk, *others):
+    """The handler has submitted these empty sets, and waits for an open one."""
+    script, key = Worker(sdk, methods=["jobset.retain"]), key_of(sdk)
     sdk.admin("jobset.open", **key)
-    sdk.admin("queue.publish", topic=key["topic"], jobset="rows", data=1)
-    info = sdk.admin("jobset.seal", **key)
-    script.deliver(parent := script.job("parent"))
-    script.starts("parent")
-    script.handler_ends("parent", wait_for_set=key)
-    first = script.expect("jobset.info")
-    script.ignored.add("jobset.info")
-    first.reply(**info | {"created_at": info["created_at"] - age_ms})
-    return script, key, parent, script.expect("jobset.retain", **key, owner=parent["message_id"])
+    script.runs("parent")
+    script.handler_ends("parent", wait_for_set=key | {
+        "submit": [{"name": name, "count": 0} for name in others]})
+    return script, key
 
 
-@pytest.mark.parametrize("age_ms, least_ms, most_ms", [
-    (0, 20_000, 20_000), (400_000, 100_000, 120_000), (4_000_000, 300_000, 300_000)])
-def test_the_job_snoozes_for_a_quarter_of_the_age_of_the_set(sdk, age_ms, least_ms, most_ms):
-    script, key, parent, retain = waiting(sdk, age_ms)
-    script.forbid("queue.return")
-    retain.forward()
-    snooze = script.expect("queue.return", jobs=["parent"])
-    assert least_ms <= snooze.fields["delay_ms"] <= most_ms
-    snooze.forward()
-    sdk.admin("jobset.cancel", **key)
-    script.expect("queue.redrive", ids=[parent["message_id"]]).forward()
+@pytest.mark.parametrize("others", [[], ["a", "b"]], ids=["alone", "others"])
+def test_one_request_names_all_sets_of_the_handler(sdk, others):
+    script, key = waiting(sdk, *others)
+    script.expect("queue.wait_for", jobs=["parent"], to=key["topic"], jobset=key["name"],
+                  other_topics=[key["topic"]] * len(others) or None, other_jobsets=others or None,
+                  delay_ms=None).forward()
     script.stops()
 
 
-@pytest.mark.parametrize("code", ["not_found", "forbidden"])
-def test_the_job_snoozes_although_the_set_cannot_be_retained(sdk, code):
-    script, _, _, retain = waiting(sdk, 0)
-    retain.reject(code)
-    script.expect("queue.return", jobs=["parent"]).forward()
+@pytest.mark.full
+def test_the_sets_that_do_not_fit_into_the_request_are_retained_first(sdk):
+    script, _ = waiting(sdk, *(names := [f"set {number}" for number in range(1001)]))
+    script.expect("jobset.retain", name=names[-1]).forward()
+    script.expect("queue.wait_for", other_jobsets=names[:-1]).forward()
     script.stops()
 
 
-def test_another_error_of_the_retention_fails_the_job(sdk):
-    script, _, _, retain = waiting(sdk, 0)
-    retain.reject("invalid")
+@pytest.mark.parametrize("code", ["unavailable", "full"])
+def test_the_request_outlasts_an_outage_and_backpressure(sdk, code):
+    script, _ = waiting(sdk)
+    script.expect("queue.wait_for").reject(code)
+    script.expect("queue.wait_for").forward()
+    script.stops()
+
+
+@pytest.mark.parametrize("code", ["not_found", "forbidden", "deadlock"])
+def test_a_rejected_wait_fails_the_job(sdk, code):
+    script, _ = waiting(sdk)
+    script.expect("queue.wait_for").reject(code)
     script.expect("queue.nack", jobs=["parent"]).forward()
+    script.stops()
+
+
+def test_a_handler_that_ignores_a_deadlock_succeeds(sdk):
+    script, key = Worker(sdk), key_of(sdk)
+    sdk.admin("jobset.open", **key)
+    script.runs("parent")
+    script.handler_ends("parent", wait_for_set=key | {"optional": True})
+    script.expect("queue.wait_for").reject("deadlock")
+    script.expect("queue.ack", jobs=["parent"]).forward()
+    script.stops()
+
+
+@pytest.mark.parametrize("code, then", [
+    ("not_found", "queue.wait_for"), ("forbidden", "queue.wait_for"), ("invalid", "queue.nack")])
+def test_a_set_of_no_handler_that_cannot_be_retained(sdk, code, then):
+    script, key = Worker(sdk, methods=["jobset.retain"]), key_of(sdk)
+    sdk.admin("jobset.open", **key)
+    submit(script.client, key | {"name": "unowned"}, []).result()
+    script.runs("parent")
+    script.handler_ends("parent", wait_for_set=key)
+    script.expect("jobset.retain", name="unowned", owner="*").reject(code)
+    script.expect(then, jobs=["parent"]).forward()
     script.stops()
 
 
@@ -83,14 +102,13 @@ def test_a_job_that_has_not_waited_leaves_no_set_to_release_or_retain(sdk):
     script.expect("queue.ack", jobs=["submitter"]).forward()
     script.runs("parent")
     script.handler_ends("parent", wait_for_set=key)
-    script.expect("jobset.retain", **key).forward()
-    script.expect("queue.return", jobs=["parent"]).forward()
+    script.expect("queue.wait_for", jobs=["parent"], other_jobsets=None).forward()
     script.stops()
 
 
 @pytest.mark.needs("worker_concurrency")
 def test_each_set_of_no_handler_is_retained_once(sdk):
-    """One set is submitted twice, and two jobs snooze at the same time."""
+    """One set is submitted twice, and two jobs wait at the same time."""
     script, key = Worker(sdk, concurrency=2, methods=["jobset.retain"]), key_of(sdk)
     sdk.admin("jobset.open", **key)
     for name in "aba":
@@ -98,13 +116,11 @@ def test_each_set_of_no_handler_is_retained_once(sdk):
     script.runs("first")
     script.runs("second")
     script.handler_ends("first", wait_for_set=key)
-    script.expect("jobset.retain", **key).forward()
     held = script.expect("jobset.retain", owner="*")
     script.handler_ends("second", wait_for_set=key)
-    script.expect("jobset.retain", **key).forward()
     names = [held.fields["name"]]
     for _ in "first", "second":
-        while (request := script.expect_any("jobset.retain", "queue.return")).name == held.name:
+        while (request := script.expect_any("jobset.retain", "queue.wait_for")).name == held.name:
             names.append(request.fields["name"])
             request.forward()
         request.forward()

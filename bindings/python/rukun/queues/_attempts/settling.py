@@ -12,7 +12,6 @@ from typing import Any
 from ... import _rukun, errors
 from ..._base import clock
 from ..._connection import retries
-from .nesting import Waker
 from .progress import LateReports
 from .results import ResultAcks
 
@@ -32,7 +31,6 @@ class Settler:
         self.retry: int = _rukun.RETRY_UNTIL_SETTLED
         self.late_reports = LateReports()
         self.result_acks = ResultAcks()
-        self.waker = Waker()
         self._pending: set[Callable[[], object]] = set()
         self._timer: threading.Timer | None = None
         self._stalled_since = -math.inf
@@ -93,7 +91,6 @@ class Settler:
 
     def close(self) -> None:
         self.late_reports.close()
-        self.waker.close()
         if self._timer is not None and not self._pending:
             self._timer.cancel()
 

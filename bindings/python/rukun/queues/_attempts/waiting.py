@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
-from ..._base import clock
+import contextlib
+from collections.abc import Iterator
+
+from ... import errors
+from ..._base import values
 from ..._connection.paging import Steps
-from ...records import JobSetInfo
-from .._jobsets import deadlock, retention
-from . import nesting
-from .base_job import BaseJob, Snooze
+from .._jobsets import retention
+from .attempt import Request, State
+from .base_job import BaseJob
+
+#: The delay of the `Snooze` that ends the handler. The node chooses that of the waiting job.
+SNOOZE_SECONDS = 20
 
 
 def begin(job: BaseJob, jobset: dict[str, str]) -> None:
@@ -17,22 +23,21 @@ def begin(job: BaseJob, jobset: dict[str, str]) -> None:
     retention.unowned(attempt.client).discard(jobset)
 
 
-def prepare_snooze(job: BaseJob, jobset: dict[str, str]) -> Steps[float]:
-    """Returns the time at which the snooze begins."""
-    yield from deadlock.check(job.topic, job.jobset, job.group, jobset)
-    yield from job._attempt.sets.retain()
+def prepare(job: BaseJob, jobset: dict[str, str]) -> Steps[Request]:
+    """Retains the sets that the request cannot name, and returns the request."""
+    others = yield from job._attempt.sets.others(jobset)
     yield from retention.unowned(job._attempt.client).retain()
-    return clock.now()
+    fields = values.options(id=job.id, to=jobset["topic"], jobset=jobset["name"], **others)
+    return Request("call", ("queue.wait_for", values.to_json(fields)), "snoozed")
 
 
-def wake_after(job: BaseJob, jobset: dict[str, str], info: JobSetInfo, snoozed_at: float,
-               seconds: float) -> Snooze:
-    """Returns the exception that ends the handler of the snoozed job."""
-    # A rerun that polled as often as a first wait would never slow down.
-    is_rerun = job.attempt > job.failures + 1
-    since = snoozed_at - (nesting.age_seconds(info) if is_rerun else 0)
-    settler = job._attempt.settler
-    waker = nesting.Waker() if settler is None else settler.waker
-    waker.add(nesting.Waiter(job._attempt.client, job.topic, job.message_id, jobset, since,
-                             snoozed_at + seconds))
-    return Snooze(seconds)
+@contextlib.contextmanager
+def declining(job: BaseJob) -> Iterator[None]:
+    """Surrounds the request. A handler that continues after a deadlock can still succeed."""
+    try:
+        yield
+    except errors.Deadlock:
+        raise
+    except BaseException:
+        job._attempt.move(State.DECLINED)
+        raise

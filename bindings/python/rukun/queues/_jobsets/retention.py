@@ -14,6 +14,7 @@ from ..._connection.paging import Steps
 RELEASE_SECONDS = 2
 _TTL_MS_MIN = 100
 _UNOWNED_MAX = 256
+_OTHERS_MAX = 1000  # in one queue.wait_for
 _ANY_OWNER = "*"
 
 #: Those of the job whose handler or `with` block is running.
@@ -40,9 +41,13 @@ class HandlerSets:
         """Whether a set of this name can only come from a run of this job."""
         return self._owner in name
 
-    def retain(self) -> Steps[None]:
-        for topic, name in list(self._names):
+    def others(self, awaited: dict[str, str]) -> Steps[dict[str, list[str]]]:
+        """The fields of `queue.wait_for` for the other sets. Retains any beyond its limit."""
+        others = [key for key in list(self._names) if key != (awaited["topic"], awaited["name"])]
+        for topic, name in others[_OTHERS_MAX:]:
             yield from _retain(topic, name, self._owner)
+        return {"other_topics": [topic for topic, _ in others[:_OTHERS_MAX]],
+                "other_jobsets": [name for _, name in others[:_OTHERS_MAX]]} if others else {}
 
     def release(self) -> Steps[None]:
         """Ends the protection of an acked job's sets. After an error, it expires by itself."""
@@ -60,7 +65,7 @@ def inherited_tenant(name: str) -> str | None:
 
 
 class UnownedSets:
-    """The sets that a client has submitted outside any handler since a job last snoozed.
+    """The sets that a client has submitted outside any handler since a job last waited.
 
     A handler may have submitted them from another thread. Threads share this without a lock,
     because each call of the dictionary is atomic."""

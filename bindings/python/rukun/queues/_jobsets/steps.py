@@ -97,7 +97,8 @@ def cancel(key: Fields, keep: values.Duration | None) -> Steps[JobSetInfo]:
 
 def wait(key: Fields, timeout: values.Duration | None) -> Steps[JobSetInfo]:
     return JobSetInfo._of(
-        (yield from paging.wait_for("jobset.info", key, JobSetInfo.ENDED_STATES, timeout)))
+        (yield from paging.wait_until("jobset.info", key, JobSetInfo.ENDED_STATES,
+                                      paging.end_of(timeout))))
 
 
 def repair(codec: Codec, fields: Fields, ids: list[str], data: Any) -> Steps[int]:

@@ -23,8 +23,8 @@ class Updates:
     def __init__(self, topic: str, id: str, timeout: values.Duration | None,
                  convert: Callable[[Fields], JobStatus]):
         self._key = {"topic": topic, "id": id}
-        self._until = time.monotonic() + (
-            math.inf if timeout is None else values.seconds(timeout, "timeout"))
+        self._until = paging.end_of(timeout)
+        self._successor: Fields = {}
         self._convert = convert
         self._last: Fields | None = None
 
@@ -48,7 +48,10 @@ class Updates:
                     self._last = yield from self._changed(self._last)
             except errors.NotFound:  # it has ended in a topic without keep_ms
                 return None
-        return self._convert(self._last)
+        while "replaced_by" in self._last:
+            self._key["id"] = self._successor["id"] = self._last["replaced_by"]
+            self._last = yield "queue.job", self._key
+        return self._convert(self._last | self._successor)
 
     def _changed(self, last: Fields) -> paging.Steps[Fields]:
         while (began := time.monotonic()) < self._until:

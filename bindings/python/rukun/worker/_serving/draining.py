@@ -121,6 +121,8 @@ class DrainingRunner(WorkerRunner):
             del self._due[topic][id]
             self._call("queue.redrive", topic=topic, ids=[id])
             return True
+        if any(info["delayed"] for info in infos.values()):
+            return False  # the node has just woken a job whose set has ended
         if any(info["in_flight"] or self._has_unpaused(topic, info["ready"])
                for topic, info in infos.items()):
             return False  # a rate limit or another consumer holds them back

@@ -88,8 +88,9 @@ static rukun_status wait_for_set(rukun_work *work, json_t *fields, rukun_error *
         free(jobs);
     }
     if (status != RUKUN_OK || text_of(&all, "name") == NULL) return status;
-    return rukun_work_wait_for(work, text_of(&all, "topic"), text_of(&all, "name"), NULL,
-                               err);
+    status =
+        rukun_work_wait_for(work, text_of(&all, "topic"), text_of(&all, "name"), NULL, err);
+    return status == RUKUN_EDEADLOCK && flag_of(&all, "optional") ? RUKUN_OK : status;
 }
 
 static rukun_status handle(rukun_work *work, void *context, rukun_error *err)

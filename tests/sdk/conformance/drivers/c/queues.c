@@ -274,6 +274,14 @@ static void status_describe(struct command *command, rukun_list *list)
     result_set(command, "attempts", json_integer(job->attempts));
     result_set(command, "failures", json_integer(job->failures));
     if (job->reason != NULL) result_set(command, "reason", json_string(job->reason));
+    if (job->message_id != NULL)
+        result_set(command, "successor", json_string(job->message_id));
+    if (job->replaced_by != NULL)
+        result_set(command, "replaced_by", json_string(job->replaced_by));
+    if (job->waiting_for_name != NULL)
+        result_set(command, "waiting_for",
+                   json_pack("{s:s, s:s}", "topic", job->waiting_for_topic, "name",
+                             job->waiting_for_name));
     if (job->result.data != NULL)
         result_set(command, "result",
                    value_new(job->result.data, job->result.size, job->result.encoding));

@@ -91,6 +91,7 @@ type command struct {
 	AbortTo                     string `json:"abort_to"`
 	State                       string
 	WaitForSet                  *command `json:"wait_for_set"`
+	Optional                    bool
 	Submit                      []*command
 	Verify                      *bool
 	Jobset                      string

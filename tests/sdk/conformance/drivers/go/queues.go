@@ -232,6 +232,9 @@ func (c *command) handle(ctx context.Context, job *rukun.Job) error {
 			return nil
 		}
 		_, err := job.WaitFor(ctx, queue.JobSet(message.WaitForSet.Name))
+		if message.WaitForSet.Optional && errors.Is(err, rukun.ErrDeadlock) {
+			return nil
+		}
 		return err
 	case message.SnoozeMs != nil:
 		return rukun.Snooze(message.SnoozeMs.duration())
@@ -269,7 +272,8 @@ func (c *command) ackOptions() (options rukun.AckOptions) {
 
 func statusFields(status api.QueueJobResponse, err error) (fields, error) {
 	return fields{"state": status.State, "attempts": status.Attempts, "failures": status.Failures,
-		"reason": status.Reason, "result": valueFields(status.Result)}, err
+		"reason": status.Reason, "result": valueFields(status.Result), "successor": status.ID,
+		"replaced_by": status.ReplacedBy, "waiting_for": status.WaitingFor}, err
 }
 
 // keep registers a job for later commands and describes it.

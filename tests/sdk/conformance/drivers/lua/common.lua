@@ -139,6 +139,7 @@ end
 local function described(...)
     local job = check(...)
     return { state = job.state, attempts = job.attempts, failures = job.failures,
+             successor = job.id, replaced_by = job.replaced_by, waiting_for = job.waiting_for,
              reason = job.reason, result = job.result ~= nil and encode(job.result) or nil }
 end
 

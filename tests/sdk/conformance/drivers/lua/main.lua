@@ -223,8 +223,10 @@ operations["queue.run"] = function(command)
         end
         if resume.wait_for_set and resume.wait_for_set.name then
             local queue_of_set = job.client:queue(resume.wait_for_set.topic)
-            local info, why = job:wait_for(queue_of_set:jobset(resume.wait_for_set.name))
-            if not info then return nil, why end
+            local info, why, code = job:wait_for(queue_of_set:jobset(resume.wait_for_set.name))
+            if not (info or code == "deadlock" and resume.wait_for_set.optional) then
+                return nil, why
+            end
         end
         if resume.fail then return nil, resume.fail end
         if resume.crash then error({}) end

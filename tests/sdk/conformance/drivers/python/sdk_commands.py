@@ -61,7 +61,8 @@ def follow_up(item: Fields) -> rukun.Message:
 
 def status_fields(status: rukun.JobStatus) -> Fields:
     fields = {"state": status.state, "attempts": status.attempts, "failures": status.failures,
-              "reason": status.reason,
+              "reason": status.reason, "successor": status.id, "replaced_by": status.replaced_by,
+              "waiting_for": status.waiting_for,
               "result": None if status.result is None else encode(status.result)}
     return {name: value for name, value in fields.items() if value is not None}
 
@@ -97,6 +98,7 @@ class WaitForSet(NamedTuple):
     topic: str
     name: str | None = None
     submit: tuple[Fields, ...] = ()
+    optional: bool = False
 
 
 class Deferred(NamedTuple):
@@ -361,7 +363,8 @@ class Commands(TenantCommands):
                 jobset = self._jobset(command | result._asdict() | own)
                 await done(jobset.submit([None] * own["count"]))
             if result.name is not None:
-                await done(job.wait_for(self._jobset(command | result._asdict())))
+                with contextlib.suppress(*[rukun.Deadlock] if result.optional else []):
+                    await done(job.wait_for(self._jobset(command | result._asdict())))
             return None
         if not isinstance(result, WaitFor):
             return result

@@ -53,7 +53,9 @@ export interface Control {
   publish?: FollowUps;
   lazy?: boolean;
   wait_for?: { topic: string; message_id: string };
-  wait_for_set?: { topic: string; name?: string; submit?: { name: string; count: number }[] };
+  wait_for_set?: {
+    topic: string; name?: string; submit?: { name: string; count: number }[]; optional?: boolean;
+  };
   on_full?: string;
 }
 

@@ -25,8 +25,11 @@ function* followUps(items: FollowUps): Generator<FollowUp> {
 }
 
 function statusFields(status: api.QueueJobResponse): object {
-  const { state, attempts, failures, reason, result } = status;
-  return { state, attempts, failures, reason, result: encode(result ?? null) };
+  const { state, attempts, failures, reason, result, id, replaced_by, waiting_for } = status;
+  return {
+    state, attempts, failures, reason, result: encode(result ?? null), successor: id, replaced_by,
+    waiting_for,
+  };
 }
 
 function logError(error: unknown): void {
@@ -93,7 +96,11 @@ export const queueHandlers: Handlers = {
         for (const { name, count } of set.submit ?? []) {
           await parts.jobSet(name).submit(Array<null>(count).fill(null));
         }
-        if (set.name !== undefined) await job.waitFor(parts.jobSet(set.name));
+        if (set.name !== undefined) {
+          await job.waitFor(parts.jobSet(set.name)).catch((error: unknown) => {
+            if (!set.optional || (error as RukunError).code !== "deadlock") throw error;
+          });
+        }
       }
       if (other) {
         const { state } = await task.client.queue(other.topic).wait(other.message_id)

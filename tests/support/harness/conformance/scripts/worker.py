@@ -11,7 +11,7 @@ from ..sdk import LONG_MS, Job, Sdk
 from .script import Request, Script
 
 _METHODS = ["queue.consume", "queue.ack", "queue.nack", "queue.return", "queue.progress",
-            "limit.take"]
+            "queue.wait_for", "limit.take"]
 
 
 class Worker(Script):
