@@ -13,7 +13,7 @@ add_executable(rukun
     jobs/control.c
     jobs/failures.c jobs/jobset.c jobs/matches.c
     jobs/limit.c jobs/memory.c jobs/peek.c
-    jobs/schedule.c
+    jobs/repair.c jobs/schedule.c
     jobs/tenant.c jobs/topic.c
     node/connection.c node/probe.c node/stop.c node/survey.c
     pki/certs_files.c pki/certs_make.c

@@ -117,6 +117,7 @@ int cli_queue_run(struct cli *cli);
 int cli_queue_snooze(struct cli *cli);
 int cli_queue_cancel(struct cli *cli);
 int cli_queue_job(struct cli *cli);
+int cli_queue_repair(struct cli *cli);
 
 /* The options of `queue configure`. */
 #define CLI_SETTING_BIT(FIELD, ...) | CLI_BIT(FIELD)

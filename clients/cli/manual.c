@@ -122,7 +122,13 @@ static const struct manual_entry details[] = {
                   "quota of PREFIX."},
     {"queue job",
      "ID is a message ID or a delivery ID. Finished jobs are available only if "
-     "the topic has `keep_ms` set."},
+     "the topic has `keep_ms` set. A job that waits for a job set is shown as `waiting`, "
+     "with the "
+     "set's progress; in JSON it is `delayed` and has `waiting_for`. If a debounced job is "
+     "replaced, `--wait` and `--follow` continue with its successor."},
+    {"queue repair", "The job keeps its ID and its job set, and must not be in flight. A "
+                     "dead letter is also found in the "
+                     "dead-letter topic of TOPIC. Exits with 1 if no job was repaired."},
     {"queue cancel",
      "ID is a message ID or a delivery ID. Exits with 1 if a job does not exist."},
     {"queue run",
@@ -364,6 +370,8 @@ static const struct {
      "Maximum number of results, up to 1000. Default: 1000."},
     {"jobset list", CLI_PREFIX,
      "List only topics that start with TEXT. With TOPIC, it applies to the sets' names."},
+    {"jobset list", CLI_DEAD,
+     "List only the failed sets, which are complete and have dead jobs."},
     {"jobset info", CLI_WAIT,
      "Wait for the end. Exit with 0 if every job is done, 3 if not, and 75 at the "
      "timeout."},

@@ -525,5 +525,7 @@ const struct cli_command cli_queue_commands[] = {
      CLI_BIT(TO) | CLI_BIT(LIMIT) | CLI_BIT(SEARCH) | CLI_BIT(REASON) | CLI_BIT(YES) |
          CLI_SELECTORS,
      1, 1 + REDRIVE_IDS_MAX, false, queue_redrive},
+    {"queue", "repair", "TOPIC ID [VALUE]", "replace the data of a job and requeue it",
+     CLI_BIT(FILE) | CLI_BIT(TEXT) | CLI_BIT(RAW), 2, 3, false, cli_queue_repair},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -86,7 +86,11 @@ static const struct view views[] = {
                         AS("unique_key", "KEY", TEXT),
                         AS("published_at", "PUBLISHED", NEAR), AS("due_at", "DUE", NEAR),
                         AS("failed_at", "FAILED", NEAR),
-                        AS("message", "MESSAGE", PREVIEW))}}},
+                        AS("message", "MESSAGE", PREVIEW))},
+                {"waiting", "Waiting for job sets:", NULL,
+                 FIELDS(AS("message_id", "MESSAGE ID", TEXT),
+                        AS("set_progress", "PROGRESS", TEXT),
+                        AS("awaited_set", "JOB SET", TEXT))}}},
     {"queue.failures",
      .tables = {{"reasons", NULL, "No dead letters found.",
                  FIELDS(AS("count", "COUNT", COUNT), AS("first_failed_at", "FIRST", NEAR),
@@ -113,7 +117,9 @@ static const struct view views[] = {
     {"queue.job",
      .fields =
          FIELDS(SAME("id", TEXT), SAME("topic", TEXT), SAME("tenant", TEXT),
-                SAME("state", TEXT), SAME("attempts", COUNT), SAME("failures", COUNT),
+                SAME("state", TEXT), AS("awaited_set", "waiting_for", TEXT),
+                SAME("set_progress", TEXT), SAME("waited_for", TEXT),
+                SAME("replaced_by", TEXT), SAME("attempts", COUNT), SAME("failures", COUNT),
                 SAME("published_at", TIME), SAME("consumer", TEXT), SAME("taken_at", TIME),
                 SAME("ended_at", TIME), SAME("progress", PREVIEW), SAME("result", PREVIEW)),
      .tables = {{"tries", "Attempts:", NULL,
@@ -129,6 +135,7 @@ static const struct view views[] = {
      .otherwise = "Topic $ does not exist."},
     {"queue.redrive", .sentence = "Requeued # dead letter(|s) of topic $.",
      .count = "count"},
+    {"queue.repair", .sentence = "Repaired and requeued job @."},
     {"queue.configure", .sentence = "Configured topic $."},
     {"queue.subscribe", .sentence = "Subscribed topic @ to $."},
     {"queue.unsubscribe", .sentence = "Unsubscribed topic @ from $.",
@@ -397,6 +404,8 @@ void view_print(const struct cli *cli, const char *operation, json_t *response)
     }
     if (strncmp(operation, "jobset.", strlen("jobset.")) == 0)
         view_prepare_jobsets(response);
+    if (strcmp(operation, "queue.job") == 0 || strcmp(operation, "queue.peek") == 0)
+        view_prepare_jobs(cli, response);
     for (size_t i = 0; i < sizeof(views) / sizeof(views[0]); i++) {
         if (strcmp(views[i].operation, operation) != 0) continue;
         print_view(cli, &views[i], response);

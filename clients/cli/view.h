@@ -24,6 +24,8 @@ void view_print_table(const struct view_field *fields, const json_t *objects);
 void view_print_generic(json_t *response);
 /* jobs/jobset.c: adds the derived fields that the views of job sets show. */
 void view_prepare_jobsets(json_t *response);
+/* The same for the jobs of queue.job or queue.peek that wait for a set, which it reads. */
+void view_prepare_jobs(const struct cli *cli, json_t *response);
 /* view_cluster.c */
 void view_print_cluster(const json_t *cluster);
 /* jobs/memory.c: the largest lines of the `memory` of quota.list. */

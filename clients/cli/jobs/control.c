@@ -84,10 +84,10 @@ int cli_queue_cancel(struct cli *cli)
     return code;
 }
 
-static int print_job(struct cli *cli)
+static int print_job(struct cli *cli, const char *id)
 {
-    struct cli_field id = {"id", cli->arguments[0], 0, false};
-    return cli_call_with(cli, "queue.job", &id, 1);
+    struct cli_field field = {"id", id, 0, false};
+    return cli_call_with(cli, "queue.job", &field, 1);
 }
 
 static int exit_code_of(const rukun_job *job)
@@ -109,6 +109,16 @@ static void print_value(const struct cli *cli, const char *name, const rukun_mes
     screen_write(value->data, value->size);
 }
 
+/* Releases the value, which may be NULL. */
+static void print_json(const struct cli *cli, const char *name, json_t *value)
+{
+    char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+    print_value(cli, name,
+                &(rukun_message){text, text != NULL ? strlen(text) : 0, RUKUN_JSON});
+    free(text);
+    json_decref(value);
+}
+
 static rukun_status print_update(const rukun_job *job, void *context)
 {
     struct follower *follower = context;
@@ -117,12 +127,12 @@ static rukun_status print_update(const rukun_job *job, void *context)
            job->state, (unsigned)job->attempts);
     print_value(cli, "progress", &job->progress);
     print_value(cli, "result", &job->result);
-    json_t *text = job->reason != NULL ? json_string(job->reason) : NULL;
-    char *reason = json_dumps(text, JSON_ENCODE_ANY);
-    print_value(cli, "reason",
-                &(rukun_message){reason, reason != NULL ? strlen(reason) : 0, RUKUN_JSON});
-    free(reason);
-    json_decref(text);
+    print_json(cli, "reason", json_string(job->reason));
+    print_json(cli, "id", json_string(job->message_id));
+    if (job->waiting_for_name != NULL)
+        print_json(cli, "waiting_for",
+                   json_pack("{s:s*, s:s}", "topic", job->waiting_for_topic, "name",
+                             job->waiting_for_name));
     printf(cli->is_json ? "}\n" : "\n");
     follower->code = exit_code_of(job);
     return fflush(stdout) == 0 ? RUKUN_OK : RUKUN_EIO;
@@ -147,7 +157,7 @@ static int follow_job(struct cli *cli)
 static int show_job(struct cli *cli)
 {
     if (cli->is_following) return follow_job(cli);
-    if (!CLI_HAS(cli, WAIT)) return print_job(cli);
+    if (!CLI_HAS(cli, WAIT)) return print_job(cli, cli->arguments[0]);
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
     rukun_error err;
@@ -158,13 +168,17 @@ static int show_job(struct cli *cli)
         rukun_queue_wait(&list, cli->client, cli->arguments[0], cli->wait_ms, &err);
     progress_end();
     if (status != RUKUN_OK) return cli_fail(&err);
-    int outcome = exit_code_of(rukun_list_job(list));
+    const rukun_job *job = rukun_list_job(list);
+    int outcome = exit_code_of(job);
+    if (job->message_id != NULL)
+        fprintf(rk_stderr(), "rukun: job %s was replaced by %s\n", cli->arguments[0],
+                job->message_id);
+    code = print_job(cli, job->message_id != NULL ? job->message_id : cli->arguments[0]);
     rukun_list_free(list);
-    code = print_job(cli);
     return code != EXIT_DONE ? code : outcome;
 }
 
-/* A wait stays with the job that holds the key now. */
+/* A wait begins with the job that holds the key now. */
 static int show_holder(struct cli *cli)
 {
     int code = check_key(cli);

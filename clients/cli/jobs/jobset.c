@@ -62,14 +62,75 @@ static uint64_t number_at(const json_t *object, const char *key)
     return (uint64_t)json_number_value(json_object_get(object, key));
 }
 
+/* NULL if the set cannot be read, for example without the permission. */
+static json_t *progress_of(const struct cli *cli, const char *topic, const char *name)
+{
+    struct cli_field fields[] = {{"topic", topic, 0, false}, {"name", name, 0, false}};
+    rukun_error err;
+    json_t *set = ask(cli, "jobset.info", cli_object(fields, 2), &err);
+    if (set == NULL) return NULL;
+    unsigned long long total = number_at(set, "total"), dead = number_at(set, "dead");
+    char failures[32] = "";
+    if (dead != 0) (void)snprintf(failures, sizeof(failures), ", %llu dead", dead);
+    const char *state = json_string_value(json_object_get(set, "state"));
+    json_t *text = json_sprintf(
+        "%llu of %llu ended%s%s", total - number_at(set, "pending"), total, failures,
+        state != NULL && strcmp(state, "open") == 0 ? ", not sealed" : "");
+    json_decref(set);
+    return text;
+}
+
+/* `known` has the progress of the sets that were read for earlier jobs. */
+static void add_awaited_set(const struct cli *cli, json_t *job, json_t *known)
+{
+    const json_t *key = json_object_get(job, "waiting_for");
+    const char *topic = json_string_value(json_object_get(key, "topic"));
+    const char *name = json_string_value(json_object_get(key, "name"));
+    const char *state = json_string_value(json_object_get(job, "state"));
+    if (topic == NULL || name == NULL || state == NULL) return;
+    json_t *label = json_sprintf("%s in %s", name, topic);
+    if (strcmp(state, "delayed") != 0) {
+        (void)json_object_set_new(job, "waited_for", label);
+        return;
+    }
+    if (json_object_get(known, topic) == NULL)
+        (void)json_object_set_new(known, topic, json_object());
+    json_t *sets = json_object_get(known, topic);
+    if (json_object_get(sets, name) == NULL) {
+        json_t *progress = progress_of(cli, topic, name);
+        (void)json_object_set_new(sets, name,
+                                  progress != NULL ? progress : json_string("-"));
+    }
+    (void)json_object_set(job, "set_progress", json_object_get(sets, name));
+    (void)json_object_set_new(job, "awaited_set", label);
+    (void)json_object_set_new(job, "state", json_string("waiting"));
+    (void)json_object_del(job, "due_at");
+}
+
+void view_prepare_jobs(const struct cli *cli, json_t *response)
+{
+    const json_t *messages = json_object_get(response, "messages");
+    json_t *known = json_object(), *waiting = json_array();
+    add_awaited_set(cli, response, known);
+    for (size_t i = 0; i < json_array_size(messages); i++) {
+        json_t *job = json_array_get(messages, i);
+        add_awaited_set(cli, job, known);
+        if (json_object_get(job, "awaited_set") != NULL)
+            (void)json_array_append(waiting, job);
+    }
+    (void)json_object_set_new(response, "waiting", waiting);
+    json_decref(known);
+}
+
 static int jobset_list(struct cli *cli)
 {
     struct cli_field fields[] = {
         {"topic", cli->argument_count > 0 ? cli->arguments[0] : NULL, 0, false},
         {"prefix", cli->prefix, 0, false},
+        {"state", cli->is_dead ? "failed" : NULL, 0, false},
         {"limit", NULL, cli->limit, false},
         {"after", cli->after, 0, false}};
-    return cli_call_with(cli, "jobset.list", fields, 4);
+    return cli_call_with(cli, "jobset.list", fields, 5);
 }
 
 /* Returns the set once it has ended or --wait has passed. NULL: err says why. */
@@ -204,7 +265,8 @@ static int jobset_cancel(struct cli *cli)
 
 const struct cli_command cli_jobset_commands[] = {
     {"jobset", "list", "[TOPIC]", "list job sets and their progress",
-     CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 1, false, jobset_list},
+     CLI_BIT(PREFIX) | CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 1, false,
+     jobset_list},
     {"jobset", "info", "TOPIC NAME", "show a job set, or wait for its end", CLI_BIT(WAIT),
      2, 2, false, jobset_info},
     {"jobset", "results", "TOPIC NAME", "list the results and failures of a job set",

@@ -29,6 +29,10 @@ static json_t *members_of(const rukun_peeked *line)
     set_number(members, "failed_at", line->failed_at_ms);
     if (line->message.encoding == RUKUN_MSGPACK)
         json_object_set_new(members, "encoding", json_string("msgpack"));
+    if (line->waiting_for_name != NULL)
+        json_object_set_new(members, "waiting_for",
+                            json_pack("{s:s*, s:s}", "topic", line->waiting_for_topic,
+                                      "name", line->waiting_for_name));
     if (line->headers == NULL) return members;
     json_t *headers = json_object();
     for (const rukun_header *at = line->headers; at->name != NULL; at++)

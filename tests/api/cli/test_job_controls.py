@@ -1,5 +1,8 @@
 """Snoozing, cancelling and awaiting jobs, and the timeout of `rukun queue run`."""
 
+import json
+import re
+
 import pytest
 from api.cli.shell import finish
 
@@ -130,3 +133,22 @@ def test_a_command_can_save_its_state_at_a_shutdown(shell, topic):
     worker.terminate()
     assert finish(worker)[:2] == (0, "saved\n")
     assert shell.call("queue.job", id=message)["state"] == "delayed"
+
+
+def test_a_wait_continues_with_the_job_that_replaces_its_job(shell, topic):
+    def publish():
+        return shell.say("rukun", "queue", "publish", topic, 1, "--unique", "doc",
+                         "--replace").strip()
+
+    first = publish()
+    delivery = shell.call("queue.consume", topic=topic)["id"]
+    shell.say("rukun", "queue", "snooze", delivery, "--delay", "1h")
+    second = publish()
+    assert re.search(f"removed\nreplaced_by +{second}", shell.say("rukun", "queue", "job", first))
+    assert shell.run("rukun", "queue", "job", first, "--wait", "10ms").returncode == 75
+    shell.call("queue.ack", id=shell.call("queue.consume", topic=topic)["id"], value="indexed")
+    done = shell.run("rukun", "queue", "job", first, "--wait", "1h")
+    assert done.returncode == 0 and "indexed" in done.stdout
+    assert f"was replaced by {second}" in done.stderr
+    update = json.loads(shell.say("rukun", "queue", "job", first, "--follow", "-o", "json"))
+    assert (update["state"], update["id"]) == ("done", second)

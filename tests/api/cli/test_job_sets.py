@@ -68,3 +68,56 @@ def test_a_redrive_reports_the_jobs_that_remain_dead(shell: Shell) -> None:
     shell.call("queue.purge", topic=topic, dead=True)
     done = shell.run("rukun", "jobset", "redrive", topic, "import")
     assert done.returncode == 1 and "1 of 1 jobs remain dead" in done.stderr
+
+
+def test_a_parent_is_shown_as_waiting_with_the_progress_of_its_set(shell: Shell) -> None:
+    parents, rows = shell.name(), shell.name()
+    sealed_set(shell, rows)
+    parent = shell.call("queue.publish", topic=parents, data="report", tenant="acme")["id"]
+    shell.call("queue.wait_for", id=take(shell, parents), to=rows, jobset="import",
+               delay_ms=600_000)
+    shell.call("queue.nack", id=take(shell, rows), dead=True)
+    for words in (["job", parent], ["peek", parents], ["peek", parents, "--tenant", "acme"],
+                  ["peek", parents, "--search", "report"]):
+        text = shell.say("rukun", "queue", *words)
+        for part in " waiting", f"import in {rows}", "1 of 2 ended, 1 dead":
+            assert part in text
+        shown = json.loads(shell.say("rukun", "queue", *words, "-o", "json"))
+        job, = shown.get("messages", [shown])
+        assert (job["state"], job["waiting_for"]) == ("delayed", {"topic": rows, "name": "import"})
+    first = shell.run("rukun", "queue", "job", parent, "--follow", "--wait", "10ms", "-o", "json")
+    assert json.loads(first.stdout)["waiting_for"] == {"topic": rows, "name": "import"}
+
+    shell.call("queue.ack", id=take(shell, rows))
+    take(shell, parents)
+    text = shell.say("rukun", "queue", "job", parent)
+    assert re.search(r"in_flight\nwaited_for +import in", text), text
+
+
+@pytest.mark.parametrize("has_dead_topic", [False, True])
+def test_a_failed_set_is_listed_and_its_job_is_repaired(shell: Shell, has_dead_topic: bool) -> None:
+    topic, failed = shell.name(), shell.name()
+    shell.call("queue.configure", topic=failed)
+    shell.call("queue.configure", topic=topic, dead_topic=failed if has_dead_topic else "")
+    sealed_set(shell, topic)
+    shell.call("jobset.open", topic=topic, name="healthy")
+    shell.call("queue.ack", id=take(shell, topic))
+    shell.call("queue.nack", id=take(shell, topic), dead=True)
+    wait_until(lambda: shell.call("queue.stats", topic=failed)["ready"] == has_dead_topic)
+    _, line = shell.say("rukun", "jobset", "list", topic, "--dead").splitlines()
+    assert "import" in line
+
+    bad = shell.call("jobset.results", topic=topic, name="import", state="dead")["results"][0]["id"]
+    repair = "rukun", "queue", "repair", topic, bad
+    assert shell.run(*repair, '{"row":').returncode == 64
+    assert f"Repaired and requeued job {bad}." in shell.say(*repair, '{"row":18446744073709551615}')
+    job = shell.call("queue.consume", topic=topic, wait_ms=10_000)
+    assert (job["message_id"], job["message"]) == (bad, {"row": 2 ** 64 - 1})
+    in_flight = shell.run(*repair, "3")
+    assert in_flight.returncode == 1 and "in flight" in in_flight.stderr
+    shell.call("queue.nack", id=job["id"], delay_ms=600_000)
+    shell.say(*repair, "--raw", "bytes")
+    job = shell.call("queue.consume", topic=topic)
+    assert job["message_base64"] == "Ynl0ZXM="
+    shell.call("queue.ack", id=job["id"])
+    assert shell.say("rukun", "jobset", "list", topic, "--dead").strip() == "No job sets."

@@ -19,7 +19,7 @@ STEPS = [
     ("queue consume t", "id message_id attempt message"), ("queue job ID", "state"),
     ("queue nack ID --delay 0", "id ok"), ("queue consume t", "id"), ("queue ack ID", "id ack"),
     ("queue publish t 3", "id"), ("queue consume t", "id"), ("queue snooze ID --delay 1h", "id ok"),
-    ("queue cancel ID", "id deleted"),
+    ("queue repair t ID 4", "ok count"), ("queue cancel ID", "id deleted"),
     ("queue run t --limit 1 -- cat", None), ("queue info t", "ready"),
     ("queue stats", "published"), ("queue list", "topics"), ("queue pause t", "ok"),
     ("queue resume t", "ok"), ("queue redrive t", "ok count"), ("queue purge t", "ok count"),
