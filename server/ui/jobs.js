@@ -20,7 +20,8 @@ async function endedJob(id, job, topic) {
     info?.dead_topic && el("p", null,
       el("a", { href: searchIn(info.dead_topic) }, "Find its dead letter in ",
         name(info.dead_topic))),
-    facts([["Deliveries", count(job.attempts)],
+    facts([job.replaced_by && ["Replaced by", link(name(job.replaced_by), "jobs", job.replaced_by)],
+      ["Deliveries", count(job.attempts)],
       job.published_at > 0 && ["Published", moment(job.published_at)],
       job.ended_at && ["Ended", moment(job.ended_at)],
       runTime(job) && ["Run time", runTime(job)],
@@ -48,6 +49,7 @@ async function jobView({ parts: [id] }) {
   }
   const topic = baseOf(job.topic), dead = job.state === "dead" || isDeadName(job.topic);
   const message = (await optional(peekMessages({ topic, id, dead })))?.messages[0];
+  const set = message && (await awaitedSets([message]))(message);
   return [heading, el("p", null, "Topic: ", topicLink(topic)),
-    message ? messageDetails(message, topic, job, false) : await endedJob(id, job, topic)];
+    message ? messageDetails(message, topic, { job, set }, false) : await endedJob(id, job, topic)];
 }

@@ -30,6 +30,23 @@ function jobSetProgress(set) {
     el("small", null, `${count(ended)} of ${count(set.total)} ended`)];
 }
 
+/* `waiting_for` stays while the job runs again, and then its state is not "delayed". */
+const isWaiting = message => message.state === "delayed" && Boolean(message.waiting_for);
+const messageTag = message => stateTag(isWaiting(message) ? "waiting" : message.state);
+const awaitedLink = ({ waiting_for: set }) => jobSetLink(set.topic, set.name);
+
+/* Returns a function that gives the set of a waiting message, or null if it cannot be read. */
+async function awaitedSets(messages) {
+  const keyOf = message => JSON.stringify(jobSetKey(message.waiting_for));
+  const keys = new Set(messages.filter(isWaiting).map(keyOf));
+  const sets = new Map(await Promise.all([...keys].map(async key =>
+    [key, await optional(call("/jobset/info", JSON.parse(key)))])));
+  return message => isWaiting(message) ? sets.get(keyOf(message)) : null;
+}
+
+const awaitedProgress = set => set && [jobSetProgress(set),
+  set.dead > 0 && el("small", { class: "bad" }, counted(set.dead, "failed job"))];
+
 async function redriveByIds(topic, ids) {
   let moved = 0;
   for (let more = ids.length > 0; more;) {

@@ -72,14 +72,17 @@ function payloadCell(message) {
 const suspectTag = () => el("span", { class: "tag dead",
   title: "Its deliveries keep timing out, so workers start it apart from other jobs." }, "suspect");
 
-const stateCell = message => [stateTag(message.state), message.alone && suspectTag(),
-  message.due_at && el("small", null,
-    message.state === "delayed" ? "due " : "times out ", relative(message.due_at))];
+const dueNote = message => message.due_at && el("small", null,
+  message.state === "delayed" ? "due " : "times out ", relative(message.due_at));
+
+const stateCell = (message, set) => [messageTag(message), message.alone && suspectTag(),
+  isWaiting(message) ? [el("small", null, "for ", awaitedLink(message)), awaitedProgress(set)]
+    : dueNote(message)];
 
 const selectorCell = kind => message => message[kind] && el("a",
   { href: messagesAddress({ selector: { [kind]: message[kind] } }) }, name(message[kind]));
 
-function messageColumns(messages) {
+function messageColumns(messages, setOf) {
   const ids = messages.map(message => message.message_id);
   const hasFailed = messages.length ? messages.some(message => message.failed_at) : viewed.isDead;
   const timeOf = key => message => message[key] ? moment(message[key]) : "–";
@@ -87,7 +90,7 @@ function messageColumns(messages) {
     { text: ids.length ? selectionBox("Select all", ids) : "",
       cell: message => selectionBox("Select message", [message.message_id]) },
     { text: messages.some(taskOf) ? "Task" : "Payload", cell: payloadCell },
-    { text: "State", wide: hasFailed, cell: stateCell },
+    { text: "State", wide: hasFailed, cell: message => stateCell(message, setOf(message)) },
     hasFailed ? { text: "Failed", cell: timeOf("failed_at") }
       : { text: "Published", wide: 1, cell: timeOf("published_at") },
     messages.some(message => message.tenant)
@@ -103,11 +106,12 @@ function messageColumns(messages) {
 }
 
 async function messagesTable(topic, messages, empty) {
-  const columns = messageColumns(messages);
+  const setOf = await awaitedSets(messages), columns = messageColumns(messages, setOf);
   const rows = messages.map(message => columns.map(column => column.cell(message)));
   const row = messages.findIndex(message => message.message_id === viewed.shown);
   const job = row >= 0 && await jobOf(messages[row], topic);
-  const details = row >= 0 && { row, content: messageDetails(messages[row], topic, job, true) };
+  const details = row >= 0 && { row,
+    content: messageDetails(messages[row], topic, { job, set: setOf(messages[row]) }, true) };
   return el("div", null, table(columns, rows, { label: "Messages", empty, details }),
     selectionBar(topic, messages));
 }

@@ -114,11 +114,12 @@ const jobOf = (message, topic) => callExact("/queue/job", { id: message.message_
 const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, { text: "Delivered" }, { text: "Ended", wide: 1 }, { text: "Outcome" }],
   job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(firstLine(one.reason), { title: visibleLines(one.reason) }) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
 
-function messageDetails(message, topic, job, canClose) {
+/* `set` is the job set that the message waits for. */
+function messageDetails(message, topic, { job, set }, canClose) {
   const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason");
   const task = taskOf(message), payload = textBlock("Payload", dataText(message));
   return el("section", { class: "message", "aria-label": "Message" },
-    el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), canClose && button("Close", closeMessage)),
+    el("div", { class: "bar" }, el("h2", null, "Message"), messageTag(message), canClose && button("Close", closeMessage)),
     reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(firstLine(reasonOf(message)))),
     reasonOf(message)?.includes("\n") && textBlock("Failure details", reasonOf(message)),
     task && taskDetails(task),
@@ -128,8 +129,11 @@ function messageDetails(message, topic, job, canClose) {
       message.published_at && ["Published", moment(message.published_at)],
       sourceOf(message) && ["Failed in", topicLink(sourceOf(message))],
       message.jobset && ["Job set", jobSetLink(sourceOf(message) ?? baseOf(topic), message.jobset)],
+      message.waiting_for && [isWaiting(message) ? "Waiting for" : "Waited for",
+        [awaitedLink(message), " in ", topicLink(message.waiting_for.topic)]],
+      set && ["Set progress", awaitedProgress(set)],
       message.failed_at && ["Failed", moment(message.failed_at)],
-      message.due_at && [message.state === "delayed" ? "Due" : "Times out", moment(message.due_at)],
+      message.due_at && [isWaiting(message) ? "Next run by" : message.state === "delayed" ? "Due" : "Times out", moment(message.due_at)],
       job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
     headers.length > 0 && el("h3", null, "Headers"),

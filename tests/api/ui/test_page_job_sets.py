@@ -115,3 +115,46 @@ def test_an_edited_retry_stays_in_its_set(node, open_page):
     job = ok(node, "queue.consume", topic=key["topic"], wait_ms=30_000)
     assert (job["message_id"], job["message"], job["jobset"]) == (bad, "month 12", "orders")
     assert ok(node, "jobset.info", **key)["state"] == "running"
+
+
+def test_a_waiting_parent_leads_to_its_set(node, open_page):
+    name = f"march {MARKUP}"
+    failed = start_import(node, "report-rows", name)
+    parent = ok(node, "queue.publish", topic="reports", data="March")["id"]
+    ok(node, "queue.wait_for", id=ok(node, "queue.consume", topic="reports")["id"],
+       to="report-rows", jobset=name, delay_ms=600_000)
+    page = open_page("topics/reports")
+    shows(page, "table[aria-label='Messages']", "waiting", name, "2 of 4 ended", "1 failed job")
+    page.size(390, 800)
+    assert page.run("document.documentElement.scrollWidth <= 390")
+    page.size(1280, 800)
+
+    page = open_page(f"jobs/{parent}")
+    shows(page, ".message", "waiting", "2 of 4 ended")
+    assert fact(page, "Waiting for") == f"{name} in report-rows"
+    page.click(name)
+    page.click(failed)
+    page.click("Edit payload")
+    page.type("12", into="Payload (JSON)")
+    page.click("Save")
+    shows(page, "#notes", "Message edited.")
+    page.click(name)
+    page.click("Cancel set")
+    page.click("Remove the pending jobs")
+    wait_until(lambda: ok(node, "queue.job", id=parent)["state"] == "ready")
+    assert fact(open_page(f"jobs/{parent}"), "Waited for") == f"{name} in report-rows"
+
+
+def test_a_replaced_job_leads_to_its_successor(node, open_page):
+    def publish(text):
+        return ok(node, "queue.publish", topic="documents", data=text,
+                  unique={"key": "doc", "replace": True})["id"]
+
+    ok(node, "queue.configure", topic="documents", keep_ms=600_000)
+    first = publish("first text")
+    ok(node, "queue.nack", id=ok(node, "queue.consume", topic="documents")["id"], delay_ms=600_000)
+    second = publish("last text")
+    page = open_page(f"jobs/{first}")
+    assert fact(page, "Replaced by") == second
+    page.click(second)
+    shows(page, ".message", "last text")
