@@ -27,7 +27,7 @@ rk_library(rk_state
         queues/jobs/jobs.c queues/jobs/jobs_read.c queues/jobs/jobs_topics.c queues/jobs/letters.c
         queues/jobs/debounce.c queues/jobs/ties.c
         queues/operations/queues_admin.c queues/operations/queues_consume.c
-        queues/operations/queues_deliver.c
+        queues/operations/forecast.c queues/operations/queues_deliver.c
         queues/operations/queues_gone.c queues/operations/queues_publish.c
         queues/operations/queues_read.c queues/operations/queues_redrive.c
         queues/operations/queues_search.c queues/operations/queues_stats.c

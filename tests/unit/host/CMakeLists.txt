@@ -5,7 +5,7 @@ add_library(rk_host_cluster STATIC cluster.c)
 target_link_libraries(rk_host_cluster PRIVATE rk_flags PUBLIC rk_host_tools)
 
 foreach(test backlog backup_stalls birth calls copies crowds frames waits members member_order majority strangers faults restore snapshots soak versions pressure
-             damage keeper fills feed pace placement read_index readiness rest steps guarantees abandoned isolation store_leader timers watches)
+             damage keeper fills feed pace placement read_index readiness rest steps guarantees abandoned isolation store_leader timers watches hand_over)
     rk_test(test_host_${test} SOURCES test_${test}.c DEPENDS rk_host_cluster)
 endforeach()
 rk_test(test_host_backlog_backup SOURCES test_backlog_backup.c DEPENDS rk_host_cluster)

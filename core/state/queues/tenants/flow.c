@@ -175,13 +175,17 @@ enum rk_status rk_topic_configure(struct rk_machine *machine, struct rk_topic *t
     return status == RK_OK ? rk_flow_release(machine, topic) : status;
 }
 
-uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now)
+uint64_t rk_flow_headroom(const struct rk_flow *flow, uint64_t now)
 {
     const struct rk_topic_settings *limits = &flow->topic->settings;
-    uint64_t count = min(flow->offered,
-                         in_flight_left(limits->in_flight_max, flow->topic->state_counts));
+    uint64_t count = in_flight_left(limits->in_flight_max, flow->topic->state_counts);
     if (limits->rate_max == 0) return count;
     return min(count, rk_bucket_tokens(&flow->bucket, rate_of(limits), now));
+}
+
+uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now)
+{
+    return min(flow->offered, rk_flow_headroom(flow, now));
 }
 
 bool rk_flow_admits(const struct rk_message *message)

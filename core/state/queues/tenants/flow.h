@@ -108,6 +108,8 @@ bool rk_flow_has_limits(const struct rk_topic *topic);
 RK_MUST_CHECK enum rk_status rk_topic_configure(struct rk_machine *machine,
                                                 struct rk_topic *topic,
                                                 const struct rk_topic_settings *next);
+/* The deliveries that the limits of the whole topic allow at `now`. */
+uint64_t rk_flow_headroom(const struct rk_flow *flow, uint64_t now);
 /* A number of messages that can be delivered at `now`. It is 0 only if none can. */
 uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now);
 /* The first message of the tenant that is next, or none. Ignores the topic's limits. */

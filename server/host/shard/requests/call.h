@@ -56,7 +56,7 @@ struct rk_call {
     struct rk_member *target; /* the node to which it was forwarded */
     struct rk_crowd *crowd;   /* that waits for the same; NULL: it does not wait */
     struct rk_lane *lane;     /* gave client and seq; NULL: the caller did */
-    struct rk_topic *topic;   /* of a consume that is in the log */
+    struct rk_topic *topic;   /* of a consume in the log, or a publish with `expected` */
     struct rk_place *places;  /* owned, while it is parked */
     struct rk_gather *gather; /* what this is a part of, or its own if GATHER */
     struct rk_call *next_free;
@@ -89,6 +89,7 @@ struct rk_call {
     uint32_t part;                     /* of gather */
     uint32_t sends;    /* times that it was sent or appended with unknown outcome */
     uint32_t forwards; /* times that it was sent to a leader */
+    uint32_t expected; /* its share of topic->expected */
     uint8_t place_count;
     uint8_t wait_count; /* in shard->waiting: one per topic of a watch */
     uint8_t op;         /* enum rk_op */

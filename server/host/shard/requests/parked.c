@@ -5,9 +5,19 @@
 /* Consumes that wait stand here, at the leader, and cost the log nothing: one is proposed
  * when its topic has a message for it. A watch (internal.topic_watch) waits in the same
  * line, or in those of several topics at once. When its turn comes, a message is reserved
- * for the consume that it leads to. */
+ * for the consume that it leads to.
+ *
+ * The messages of a proposed publish count as ready, so a consume follows the publish into
+ * the log and shares its commit. If it finds nothing after all, it waits again. */
 
-enum { IDLE_TOPICS_MAX = 1024, RESERVE_MS = 100 };
+enum {
+    IDLE_TOPICS_MAX = 1024,
+    RESERVE_MS = 100,
+    /* The admission of a consume cannot see expected messages, so they must be small. */
+    EXPECTED_SIZE_MAX = 64 << 10,
+    LINGER_SYNC_MS_MIN = 2,
+    LINGER_MS_MAX = 5,
+};
 
 static struct rk_topic *topic_find(const struct rk_group *group, struct rk_slice name)
 {
@@ -32,8 +42,8 @@ static struct rk_topic *topic_make(struct rk_group *group, struct rk_slice name)
 
 static void topic_release(struct rk_group *group, struct rk_topic *topic)
 {
-    if (topic->in_log > 0 || topic->reserved > 0 || !rk_list_is_empty(&topic->parked) ||
-        group->topics.count <= IDLE_TOPICS_MAX)
+    if (topic->in_log > 0 || topic->reserved > 0 || topic->expected > 0 ||
+        !rk_list_is_empty(&topic->parked) || group->topics.count <= IDLE_TOPICS_MAX)
         return;
     rk_list_remove(&topic->woken);
     rk_map_remove(&group->topics, &topic->node);
@@ -99,7 +109,7 @@ static void park_on(struct rk_call *call, struct rk_topic *topic)
 
 static uint64_t ready_for(const struct rk_group *group, const struct rk_topic *topic)
 {
-    uint64_t ready = rk_machine_ready_count(group->machine, topic->node.key);
+    uint64_t ready = rk_machine_ready_count(group->machine, topic->node.key) + topic->expected;
     uint64_t promised = (uint64_t)topic->in_log + topic->reserved;
     return ready > promised ? ready - promised : 0;
 }
@@ -160,7 +170,7 @@ void rk_call_consume(struct rk_call *call, struct rk_slice name)
         into_log(call, topic);
     } else if (waits && !may_have_response(call)) {
         park_on(call, topic);
-    } else if (call->is_probe || needs_log(call, name)) {
+    } else if (call->is_probe || topic->expected > 0 || needs_log(call, name)) {
         into_log(call, topic);
     } else {
         /* A read confirms that there is no message and no earlier attempt. */
@@ -255,7 +265,8 @@ static bool report_topics(struct rk_reply *out, struct rk_group *group,
                              ? ready_for(group, woken) + 1
                              : unclaimed_count(group, listed.name);
         /* A watch that waits may be served in the middle of a suspended entry. */
-        bool has_size = count > 0 && request->wait_ms == 0;
+        bool has_size = count > 0 && request->wait_ms == 0 &&
+                        rk_machine_ready_count(group->machine, listed.name) > 0;
         rk_buf_varint(lines, count);
         rk_buf_varint(lines, has_reached_log(group, listed.client, request->target_seq));
         rk_buf_varint(lines,
@@ -377,6 +388,55 @@ void rk_group_topic_ready(struct rk_group *group, struct rk_slice name)
     if (topic != NULL) wake(group, topic);
 }
 
+void rk_call_expect_messages(struct rk_call *call)
+{
+    struct rk_group *group = call->group;
+    struct rk_request request;
+    if (rk_list_is_empty(&group->parked) || call->request.size > EXPECTED_SIZE_MAX ||
+        rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena) !=
+            RK_OK)
+        return;
+    struct rk_topic *topic = topic_find(group, request.topic);
+    if (topic == NULL || rk_list_is_empty(&topic->parked)) return;
+    RK_ASSERT(call->expected == 0);
+    call->expected = rk_machine_ready_forecast(group->machine, &request);
+    if (call->expected == 0) return;
+    call->topic = topic;
+    topic->expected += call->expected;
+    wake(group, topic);
+}
+
+void rk_call_forget_messages(struct rk_call *call)
+{
+    if (call->expected == 0) return;
+    call->topic->expected -= call->expected;
+    call->expected = 0;
+    topic_release(call->group, call->topic);
+    call->topic = NULL;
+}
+
+/* The consume that follows a watch of another node arrives a round trip later. It would
+ * miss the sync of the publish, and wait for a second one. If syncs are slow and the disk is
+ * idle, the publish therefore waits for it, for half a sync at most. */
+static void linger_start(struct rk_group *group)
+{
+    const struct rk_loop *loop = group->loop;
+    if (group->linger_ms != 0 || loop->writing != NULL ||
+        loop->last_write_ms < LINGER_SYNC_MS_MIN)
+        return;
+    group->linger_ms =
+        rk_loop_now(loop) + rk_smaller((loop->last_write_ms + 1) / 2, LINGER_MS_MAX);
+}
+
+bool rk_group_lingers(struct rk_group *group)
+{
+    if (group->linger_ms == 0) return false;
+    if (!group->is_serving || rk_list_is_empty(&group->reserving) ||
+        rk_loop_now(group->loop) >= group->linger_ms)
+        group->linger_ms = 0;
+    return group->linger_ms != 0;
+}
+
 static void reservations_expire(struct rk_group *group)
 {
     rk_list_each_safe (link, &group->reserving) {
@@ -394,6 +454,7 @@ static void wake_watch(struct rk_call *call, struct rk_topic *topic)
     struct rk_reply reply;
     rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
     reply.count = ready_for(call->group, topic);
+    if (call->origin != NULL && topic->expected > 0) linger_start(call->group);
     reserve(call->group, topic);
     rk_call_unpark(call);
     if (call->is_hint)

@@ -85,6 +85,7 @@ void rk_call_reserve(struct rk_call *call, struct rk_command *command)
 
 void rk_call_release(struct rk_call *call)
 {
+    rk_call_forget_messages(call);
     if (call->reservation.bytes == 0) return;
     struct rk_shard_account *account = &call->group->shard->account;
     RK_ASSERT(call->reservation.bytes <= call->group->reserved.bytes &&
