@@ -6,7 +6,6 @@
  * A job can end without leaving a record. The event then tells how it has ended. */
 #include "broker/broker_internal.h"
 #include "broker/held.h"
-#include "broker/waiting/sleepers.h"
 
 #include "api/rights.h"
 #include "base/alloc.h"
@@ -264,15 +263,13 @@ static void wake(struct waits *waits, struct job *job, bool has_ended)
         wait->due_ms = 0;
         if (rk_heap_has(&wait->timer)) rk_heap_update(&waits->due, &wait->timer);
     }
-    waits->set.broker->wake_ms = 0;
+    rk_broker_wake(waits->set.broker);
 }
 
-void rk_broker_job_ended(struct rk_broker *broker, const struct rk_delivery_id *id,
-                         enum rk_ending ending)
+static void job_ended(void *state, const struct rk_delivery_id *id, enum rk_ending ending)
 {
-    struct waits *waits = rk_broker_state(broker, &rk_job_waits_module);
+    struct waits *waits = state;
     struct job *job = job_find(waits, id);
-    rk_sleepers_notify(broker, id);
     if (ending == RK_ENDING_REMOVED && id->attempt != 0)
         waits->removals[hash_of(id) % REMOVALS_MAX] = hash_of(id);
     if (job == NULL) return;
@@ -406,5 +403,6 @@ const struct rk_broker_module rk_job_waits_module = {
         RK_BROKER_OPERATIONS(RK_OP_QUEUE_WATCH, RK_OP_QUEUE_JOB, RK_OP_JOBSET_INFO),
     .intercept = intercept,
     .dropped = dropped,
+    .job_ended = job_ended,
     .tick = tick,
 };

@@ -28,6 +28,8 @@ struct rk_broker_module {
     /* Any request of a client or a module was dropped. Unless it was cancelled, it may be
      * retried under its request ID. */
     void (*dropped)(void *state, uint64_t number, bool is_cancelled);
+    /* See rk_broker_job_ended. It must not call the engine. */
+    void (*job_ended)(void *state, const struct rk_delivery_id *id, enum rk_ending ending);
     /* Runs at least once per event loop iteration, once rk_broker_is_active.
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
@@ -105,6 +107,8 @@ struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
 
 /* The node. */
 
+/* Asks for a tick at once. */
+void rk_broker_wake(struct rk_broker *broker);
 /* For the functions of host.h that only read. */
 struct rk_host *rk_broker_host(const struct rk_broker *broker);
 bool rk_broker_has_store(const struct rk_broker *broker);

@@ -1,10 +1,10 @@
 #include "broker/waiting/sleepers.h"
 
-#include "broker/broker_internal.h"
-
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/containers/heap.h"
+#include "base/containers/list.h"
+#include "base/containers/map.h"
 
 enum {
     SLEEPER_BYTES = 256, /* with its set and its entries in the tables */
@@ -104,7 +104,7 @@ static void end_set(struct sleepers *all, struct awaited_set *set)
     }
     rk_map_remove(&all->sets, &set->node);
     rk_free(set);
-    all->broker->wake_ms = 0;
+    rk_broker_wake(all->broker);
 }
 
 struct rk_sleeper *rk_sleeper_new(struct rk_broker *broker,
@@ -151,9 +151,11 @@ void rk_sleeper_free(struct rk_broker *broker, struct rk_sleeper *sleeper)
     if (sleeper != NULL) sleeper_free(sleepers_of(broker), sleeper);
 }
 
-void rk_sleepers_notify(struct rk_broker *broker, const struct rk_delivery_id *event)
+static void job_ended(void *state, const struct rk_delivery_id *event,
+                      enum rk_ending ending)
 {
-    struct sleepers *all = sleepers_of(broker);
+    struct sleepers *all = state;
+    (void)ending;
     struct awaited_set *set = all->sets.count != 0 ? set_find(all, event) : NULL;
     if (set != NULL) end_set(all, set);
 }
@@ -251,5 +253,6 @@ static void close_module(void *state)
 const struct rk_broker_module rk_sleepers_module = {
     .open = open_module,
     .close = close_module,
+    .job_ended = job_ended,
     .tick = tick,
 };

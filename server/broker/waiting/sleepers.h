@@ -24,7 +24,4 @@ void rk_sleeper_start(struct rk_broker *broker, struct rk_sleeper *sleeper,
                       const struct rk_delivery_id *delivery, uint64_t delay_ms);
 /* For a sleeper that was not started. */
 void rk_sleeper_free(struct rk_broker *broker, struct rk_sleeper *sleeper);
-
-/* The engine has reported this event. This does not call the engine. */
-void rk_sleepers_notify(struct rk_broker *broker, const struct rk_delivery_id *event);
 #endif

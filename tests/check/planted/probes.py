@@ -20,7 +20,7 @@ PYTHON = "bindings/python/rukun/"
 COPIES = {
     "python,asyncio": [PYTHON + name for name in (
         "queues/_running/[!_fr]*.py", "queues/_running/runner*.py", "_connection/waits.py",
-        "queues/_attempts/nesting.py", "queues/_attempts/progress.py",
+        "queues/_attempts/progress.py",
         "queues/_attempts/results.py", "queues/_jobsets/submission.py",
         "queues/_jobsets/retention.py", "caches/_filling/memoize.py",
         "caches/_filling/memoize_async.py", "caches/_filling/memoize_stale.py")],

@@ -47,8 +47,8 @@ static int teardown(void **state)
 
 static uint64_t consume(uint32_t node)
 {
-    uint64_t call =
-        cluster_call(cluster, node, RK_OP_QUEUE_CONSUME, "{\"topic\":\"a\",\"wait_ms\":9000}");
+    uint64_t call = cluster_call(cluster, node, RK_OP_QUEUE_CONSUME,
+                                 "{\"topic\":\"a\",\"wait_ms\":9000}");
     rest();
     return call;
 }
@@ -103,7 +103,8 @@ static void test_the_consume_after_a_watch_shares_the_commit(void **state)
     uint64_t first = watch(follower), second = watch(follower), began_ms = cluster->now_ms;
     (void)publish("");
     assert_int_equal(cluster_answer(cluster, first, SYNC_MS / 2)->count, 1);
-    uint64_t take = cluster_call(cluster, follower, RK_OP_QUEUE_CONSUME, "{\"topic\":\"a\"}");
+    uint64_t take =
+        cluster_call(cluster, follower, RK_OP_QUEUE_CONSUME, "{\"topic\":\"a\"}");
     assert_int_equal(cluster_answer(cluster, take, ONE_COMMIT_MS)->message_count, 1);
     assert_true(cluster->now_ms - began_ms <= ONE_COMMIT_MS);
     rest();
@@ -130,7 +131,8 @@ static void test_a_message_that_must_wait_proposes_no_consume(void **state)
 {
     (void)state;
     (void)consume(leader);
-    assert_int_equal(entries_of(",\"group\":\"g\",\"tenant\":\"t\",\"publish_id\":\"p\""), 2);
+    assert_int_equal(entries_of(",\"group\":\"g\",\"tenant\":\"t\",\"publish_id\":\"p\""),
+                     2);
     uint64_t call = consume(leader);
     assert_int_equal(entries_of(",\"tenant\":\"t\",\"publish_id\":\"p\""), 1);
     assert_int_equal(entries_of(",\"group\":\"g\""), 1);

@@ -109,7 +109,8 @@ static void park_on(struct rk_call *call, struct rk_topic *topic)
 
 static uint64_t ready_for(const struct rk_group *group, const struct rk_topic *topic)
 {
-    uint64_t ready = rk_machine_ready_count(group->machine, topic->node.key) + topic->expected;
+    uint64_t ready =
+        rk_machine_ready_count(group->machine, topic->node.key) + topic->expected;
     uint64_t promised = (uint64_t)topic->in_log + topic->reserved;
     return ready > promised ? ready - promised : 0;
 }
@@ -416,8 +417,8 @@ void rk_call_forget_messages(struct rk_call *call)
 }
 
 /* The consume that follows a watch of another node arrives a round trip later. It would
- * miss the sync of the publish, and wait for a second one. If syncs are slow and the disk is
- * idle, the publish therefore waits for it, for half a sync at most. */
+ * miss the sync of the publish, and wait for a second one. If syncs are slow and the disk
+ * is idle, the publish therefore waits for it, for half a sync at most. */
 static void linger_start(struct rk_group *group)
 {
     const struct rk_loop *loop = group->loop;
