@@ -20,7 +20,8 @@ from checks.expectations import pattern
 from fixtures.redis import Redis
 from kit import Cluster, ask, call, free_ports, lack, wait_until
 from open_data import metric_names
-from recording import cache_tags, controls, version_21, version_22, version_23, version_24
+from recording import (cache_tags, controls, version_21, version_22, version_23, version_24,
+                       version_26)
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
@@ -516,6 +517,7 @@ class Store:
             version_24.store_all(self, at)
             cache_tags.store_all(self, at)
             controls.store_all(self, at)
+            version_26.store_all(self, at)
             self.group_batches(at)
             self.sqs_queue(at)
             self.caches(at)

@@ -1,0 +1,35 @@
+"""Stores the tenants' keys and waiting jobs of version 26. See version_24.py for the arguments."""
+
+from typing import Any
+
+DAY = 86400 * 1000
+
+
+def tenant_keys(store: Any, at: str) -> None:
+    topic, unique = at + "scoped", {"key": "May"}
+    store("queue.publish", topic=topic, data=1, unique=unique, tenant="acme")
+    for tenant, is_duplicate in ("acme", True), ("globex", False):
+        store.later(f"{at}the key of {tenant}", "queue.publish", {"duplicate": is_duplicate},
+                    topic=topic, data=2, unique=unique, tenant=tenant)
+
+
+def waiting_parent(store: Any, at: str) -> None:
+    """A debounced parent waits for its set, and holds up its successor."""
+    topic, parts, unique = at + "parents", at + "parts", {"key": "doc", "replace": True}
+    store("jobset.open", topic=parts, name="s")
+    store("queue.publish", topic=parts, jobset="s", data=0)
+    store("jobset.seal", topic=parts, name="s")
+    store("queue.publish", topic=topic, data="old", unique=unique)
+    store("queue.wait_for", id=store("queue.consume", topic=topic)["id"], to=parts, jobset="s",
+          delay_ms=DAY)
+    store("queue.publish", topic=topic, data="new", unique=unique)
+    store.later(at + "a parent waits", "queue.peek", {"messages": [
+        {"message": "old", "waiting_for": {"topic": parts, "name": "s"}}, {"message": "new"}]},
+        ..., DAY // 2, topic=topic)
+    store.later(at + "its successor waits too", "queue.consume", {"messages": []}, ..., DAY // 2,
+                topic=topic, max=2)
+
+
+def store_all(store: Any, at: str) -> None:
+    tenant_keys(store, at)
+    waiting_parent(store, at)
