@@ -3,7 +3,9 @@
  * A letter in a dead_topic returns through the relay, which never drops a message. If its
  * new data could not enter the destination, it would block all later redrives of that
  * dead_topic. Only the engine knows the destination, so this module looks it up first. It
- * rejects data that can never fit `bytes_max`, and names the destination for the quotas. */
+ * rejects data that can never fit `bytes_max`, and names the destination for the quotas.
+ *
+ * It also rejects new data for a job that waits for a set, which has the old data. */
 #include "broker/held.h"
 
 #include <inttypes.h>
@@ -90,6 +92,15 @@ static void on_peek(void *context, const struct rk_reply *reply)
 {
     if (reply->status != RK_OK || reply->message_count == 0) {
         ask(context, RK_OP_QUEUE_JOB, RK_SLICE_EMPTY, on_job);
+        return;
+    }
+    if (reply->messages[0].waiting_for.count != 0) {
+        struct lookup *lookup = context;
+        struct rk_reply error;
+        rk_broker_error(&error, RK_OP_QUEUE_REDRIVE, RK_EINVAL, "data",
+                        "the job waits for a job set that has its old data; repair the "
+                        "set's jobs, or publish a new job");
+        rk_held_respond(&lookup->held, &error);
         return;
     }
     const struct rk_headers *headers = &reply->messages[0].headers;

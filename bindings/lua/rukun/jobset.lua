@@ -1,6 +1,7 @@
 -- Job sets. Made by queue:jobset(name).
 
 local core = require "rukun.calls"
+local nesting = require "rukun.nesting"
 local selection = require "rukun.selection"
 local shared = require "rukun.jobs"
 local submit = require "rukun.submission"
@@ -65,7 +66,7 @@ function JobSet:submit(list, options)
     end
     local job = shared.handler_job()
     local owner = job and self.name:find(job.message_id, 1, true) and job
-    local each = shared.message_fields(nil, options, owner and owner.tenant)
+    local each = shared.message_fields(nil, options, nesting.inherited_tenant(self.name))
     each.ttl_ms = nil -- that option is the set's
     return submit(self, list, opening(options, each.tenant), each, options, owner)
 end

@@ -29,6 +29,19 @@ local function without(client, set)
     return sets
 end
 
+local tenant_jobs = setmetatable({}, { __mode = "k" })
+
+--- Records a job that has a tenant, for as long as the program refers to it.
+function nesting.note_tenant(job) tenant_jobs[job] = true end
+
+--- The tenant of the job whose message ID is in the name of a set, or nil.
+function nesting.inherited_tenant(name)
+    for job in pairs(tenant_jobs) do
+        if name:find(job.message_id, 1, true) then return job.tenant end
+    end
+    return nil
+end
+
 --- Records a set that the job's handler uses.
 function nesting.add(job, set)
     job.sets = job.sets or {}

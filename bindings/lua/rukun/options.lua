@@ -50,6 +50,9 @@ function options.length(list, name)
         if type(key) == "number" and key > count then
             error(string.format("%s: index %d is nil, but index %s is set", name, count + 1,
                                 tostring(key)), 3)
+        elseif count == 0 and key ~= "n" then -- table.pack() sets that field
+            error(string.format("%s: expected a list, got a table with the key %s", name,
+                                tostring(key)), 3)
         end
     end
     return count

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/secrets/stderr.h"
 
@@ -51,7 +52,21 @@ static bool repair_in(const struct cli *cli, const char *topic, const rukun_mess
     return is_repaired;
 }
 
-/* A job that has failed can be in the topic's dead_topic. */
+static bool belongs_to_topic(const struct cli *cli)
+{
+    rukun_error ignored;
+    json_t *request = json_pack("{s:s}", "id", cli->arguments[1]);
+    char *text = json_dumps(request, JSON_COMPACT);
+    json_t *job = text != NULL ? cli_ask(cli, "queue.job", text, &ignored) : NULL;
+    const char *topic = json_string_value(json_object_get(job, "topic"));
+    bool belongs = topic != NULL && strcmp(topic, cli->arguments[0]) == 0;
+    json_decref(job);
+    free(text);
+    json_decref(request);
+    return belongs;
+}
+
+/* A job that has failed can be in the topic's dead_topic, among those of other topics. */
 static int repair(const struct cli *cli, const rukun_message *data)
 {
     rukun_error err, ignored;
@@ -60,7 +75,8 @@ static int repair(const struct cli *cli, const rukun_message *data)
     if (!is_repaired && (err.code == RUKUN_OK || err.code == RUKUN_ENOENT)) {
         json_t *info = cli_ask_topic(cli, "queue.info", cli->arguments[0], &ignored);
         const char *dead_topic = json_string_value(json_object_get(info, "dead_topic"));
-        if (dead_topic != NULL) is_repaired = repair_in(cli, dead_topic, data, &err);
+        if (dead_topic != NULL && belongs_to_topic(cli))
+            is_repaired = repair_in(cli, dead_topic, data, &err);
         json_decref(info);
     }
     if (is_repaired) {

@@ -216,8 +216,9 @@ static void on_set(void *context, const struct rk_reply *reply)
         struct rk_reply error = *reply;
         if (error.status == RK_ENOENT)
             rk_broker_error(&error, asked->op, RK_ENOENT, "jobset",
-                            "job set \"%.*s\" does not exist in the topic \"to\"",
-                            (int)asked->jobset.size, (const char *)asked->jobset.data);
+                            "job set \"%.*s\" does not exist in topic \"%.*s\"",
+                            (int)asked->jobset.size, (const char *)asked->jobset.data,
+                            (int)asked->to.size, (const char *)asked->to.data);
         respond(call, &error);
         return;
     }

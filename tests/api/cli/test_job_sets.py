@@ -108,6 +108,9 @@ def test_a_failed_set_is_listed_and_its_job_is_repaired(shell: Shell, has_dead_t
     assert "import" in line
 
     bad = shell.call("jobset.results", topic=topic, name="import", state="dead")["results"][0]["id"]
+    other = shell.name()
+    shell.call("queue.configure", topic=other, dead_topic=failed)
+    assert shell.run("rukun", "queue", "repair", other, bad, "1").returncode == 1
     repair = "rukun", "queue", "repair", topic, bad
     assert shell.run(*repair, '{"row":').returncode == 64
     assert f"Repaired and requeued job {bad}." in shell.say(*repair, '{"row":18446744073709551615}')

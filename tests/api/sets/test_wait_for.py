@@ -176,3 +176,14 @@ def test_a_node_that_stops_wakes_its_jobs(fresh):
         wait_for(Topic(worker, parents.name), job, children, "set")
         nodes["n2"].stop()
         await_state(parents, job, "ready")
+
+
+def test_a_waiting_job_cannot_be_repaired(parents, children):
+    parents.publish("old")
+    [job] = parents.consume()
+    submit(children, "set")
+    wait_for(parents, job, children, "set")
+    with pytest.raises(RpcError, match="set that has its old data") as caught:
+        parents.call("redrive", ids=[job["message_id"]], data="new")
+    assert caught.value.code == "invalid"
+    assert [line["message"] for line in parents.call("peek")["messages"]] == ["old"]

@@ -323,3 +323,15 @@ def test_a_schedule_needs_a_payload_that_can_be_none(app, topic, timing):
     with pytest.raises(ValueError, match="payload is None; allow None"):
         app.handler(rukun.Task(topic, Export), **timing)
     app.handler(rukun.Task(topic, Export | None), **timing)(print)
+
+
+def test_a_ticket_gives_the_result_of_the_job_that_replaces_its_job(client, topic):
+    queue = client.queue(topic)
+    queue.configure(keep_ms=600_000)
+    first = queue.publish(1, unique="doc", replace=True)
+    queue.take()[0].nack(600)
+    second = queue.publish(2, unique="doc", replace=True)
+    queue.take()[0].ack(20)
+    ticket = rukun.Task(topic, int, result=int).ticket(client, first)
+    assert ticket.status().replaced_by == second
+    assert ticket.result() == 20

@@ -111,12 +111,10 @@ def test_a_job_outside_a_worker_continues_after_a_deadlock(queue: rukun.Queue) -
     assert jobset.info().done == 1
 
 
-def test_a_ticket_gives_the_result_of_the_job_that_replaces_its_job(queue: rukun.Queue) -> None:
-    queue.configure(keep_ms=600_000)
-    first = queue.publish(1, unique="doc", replace=True)
-    queue.take()[0].nack(600)
-    second = queue.publish(2, unique="doc", replace=True)
-    queue.take()[0].ack(20)
-    ticket = rukun.Task(queue.topic, int, result=int).ticket(queue._client, first)
-    assert ticket.status().replaced_by == second
-    assert ticket.result() == 20
+def test_a_set_inherits_the_tenant_of_a_job_outside_a_handler(queue: rukun.Queue) -> None:
+    for tenant in "acme", None, "globex":
+        queue.publish(1, tenant=tenant)
+    jobs = queue.take(max=3)
+    names = [f"parts of {job.message_id}" for job in jobs] + ["shared"]
+    tenants = [queue.jobset(name).submit([1]).tenant for name in names]
+    assert tenants == [job.tenant for job in jobs] + [None] and len(set(tenants)) == 3

@@ -8,9 +8,11 @@ DAY = 86400 * 1000
 def tenant_keys(store: Any, at: str) -> None:
     topic, unique = at + "scoped", {"key": "May"}
     store("queue.publish", topic=topic, data=1, unique=unique, tenant="acme")
-    for tenant, is_duplicate in ("acme", True), ("globex", False):
-        store.later(f"{at}the key of {tenant}", "queue.publish", {"duplicate": is_duplicate},
-                    topic=topic, data=2, unique=unique, tenant=tenant)
+    for tenant in "acme", "globex":
+        store.later(f"{at}a publish of {tenant}", "queue.publish", {"ok": True}, topic=topic,
+                    data=2, unique=unique, tenant=tenant)
+    store.later(at + "a key belongs to its tenant", "queue.peek", {"messages": [
+        {"message": 1, "tenant": "acme"}, {"message": 2, "tenant": "globex"}]}, topic=topic)
 
 
 def waiting_parent(store: Any, at: str) -> None:
@@ -26,8 +28,9 @@ def waiting_parent(store: Any, at: str) -> None:
     store.later(at + "a parent waits", "queue.peek", {"messages": [
         {"message": "old", "waiting_for": {"topic": parts, "name": "s"}}, {"message": "new"}]},
         ..., DAY // 2, topic=topic)
-    store.later(at + "its successor waits too", "queue.consume", {"messages": []}, ..., DAY // 2,
-                topic=topic, max=2)
+    woken = [{"message": "old"}] if store.is_redis else []  # by the nodes, when they are stopped
+    store.later(at + "its successor waits too", "queue.consume", {"messages": woken}, ...,
+                DAY // 2, topic=topic, max=2)
 
 
 def store_all(store: Any, at: str) -> None:

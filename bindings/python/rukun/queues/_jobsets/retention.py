@@ -20,12 +20,14 @@ _ANY_OWNER = "*"
 #: Those of the job whose handler or `with` block is running.
 current: contextvars.ContextVar[HandlerSets | None] = contextvars.ContextVar(
     "rukun.jobsets", default=None)
+#: Those of all jobs with a tenant that the program still refers to.
+_with_tenant: weakref.WeakValueDictionary[int, HandlerSets] = weakref.WeakValueDictionary()
 
 
 class HandlerSets:
     """The sets that one run of a job has submitted or waited for."""
 
-    __slots__ = ("has_waited", "lacks_space", "tenant", "_owner", "_names")
+    __slots__ = ("has_waited", "lacks_space", "tenant", "_owner", "_names", "__weakref__")
 
     def __init__(self, message_id: str, tenant: str | None):
         self.tenant = tenant  # the job's
@@ -33,6 +35,8 @@ class HandlerSets:
         self.lacks_space = False  # one of its own sets has met backpressure
         self._owner = message_id
         self._names: dict[tuple[str, str], None] = {}
+        if tenant is not None:
+            _with_tenant[id(self)] = self
 
     def add(self, key: dict[str, str]) -> None:
         self._names[key["topic"], key["name"]] = None
@@ -59,9 +63,12 @@ class HandlerSets:
 
 
 def inherited_tenant(name: str) -> str | None:
-    """The tenant of the calling job, if a set of this name is its own."""
-    sets = current.get()
-    return sets.tenant if sets is not None and sets.owns(name) else None
+    """The tenant of the job whose message ID is in the name of a set."""
+    for reference in _with_tenant.valuerefs():  # a copy, so other threads may add jobs
+        sets = reference()
+        if sets is not None and sets.owns(name):
+            return sets.tenant
+    return None
 
 
 class UnownedSets:
