@@ -18,7 +18,7 @@ import breaks
 from builds import CPUS
 from kit import SLOW, Cluster
 
-PASSED = re.compile(r"[1-9]\d* .*, 0 (broken|lost)")
+PASSED = re.compile(r"[1-9]\d* .*, 0 (broken|lost)|[1-9]\d* passed in .*")
 
 
 @dataclasses.dataclass
