@@ -111,6 +111,14 @@ static double clock_now(void)
     return monotonic_seconds();
 }
 
+/* Milliseconds since 1970. os.time has only seconds. */
+static double clock_unix_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (double)now.tv_sec * 1000 + (double)(now.tv_nsec / 1000000);
+}
+
 /* This thread's blocking calls are cancelled at that time of clock_now. 0: never. */
 static void interrupt_at(double seconds)
 {

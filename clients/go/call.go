@@ -55,6 +55,10 @@ type callOptions struct {
 	isRaw bool
 	// hasFallback ends the call as soon as the client is unavailable.
 	hasFallback bool
+	// onQueued runs whenever an attempt has its place on a connection, ahead of any later request.
+	onQueued func(*transport.Conn)
+	// isHeld lets each attempt wait for a later request. onQueued must arrange for a Flush.
+	isHeld bool
 }
 
 // invoke is send for a call that the call hook gets to see.
@@ -120,6 +124,7 @@ func (c *Client) newCall(ctx context.Context, request api.Request, options callO
 		return nil, newError(ErrOutOfBounds, "tags: the list is empty; pass at least one tag")
 	}
 	k := &call{client: c, options: options, request: transport.Request{Method: method}}
+	k.request.IsHeld = options.isHeld
 	k.isLogged = operation.Effect.IsWrite()
 	k.isWrite = k.isLogged || method == api.LimitTakeRequest{}.Method()
 	if options.timeout == 0 {

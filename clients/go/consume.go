@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/transport"
 )
 
 const topicsMax = 64
@@ -16,6 +17,7 @@ type Consumer struct {
 	options    ConsumerOptions
 	err        error // Of the arguments of Client.Queues.
 	visibility *visibilityCache
+	onQueued   func(*transport.Conn) // Optional, for its consumes. See callOptions.
 }
 
 // ConsumerOptions modify Client.Queues.
@@ -89,7 +91,7 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 		sent := time.Now()
 		request.WaitMs = budget.next()
 		var response api.QueueConsumeResponse
-		k, err := c.client.newCall(ctx, &request, callOptions{})
+		k, err := c.client.newCall(ctx, &request, callOptions{onQueued: c.onQueued})
 		if err == nil {
 			err = k.await(ctx, &response, &budget)
 			k.finish()

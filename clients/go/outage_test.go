@@ -201,7 +201,11 @@ func TestAWorkerSettlesAfterAnOutage(t *testing.T) {
 		client.outlastDeadline()
 		client.outlastDeadline()
 		f.start(nil)
-		f.expect(method)
+		request := receive(t, f.requests)
+		for result == nil && request.method == "queue.consume" { // It accompanies an ack.
+			request = receive(t, f.requests)
+		}
+		equal(t, request.method, method)
 	}
 }
 

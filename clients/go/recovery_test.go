@@ -149,9 +149,15 @@ func TestAWorkerOutlastsALateToken(t *testing.T) {
 			rukun.WorkerOptions{Concurrency: 1, Visibility: time.Hour}, func(context.Context, *rukun.Job) error { return result })
 		f.expect("queue.consume").reject(rukun.ErrUnauthorized)
 		f.expect("queue.consume").respond(fields{"messages": []any{fields{"id": "d1"}}})
-		f.expect(method).reject(rukun.ErrUnauthorized)
+		first := f.expect(method)
+		if result == nil {
+			f.expect("queue.consume") // It leaves with the ack.
+		}
+		first.reject(rukun.ErrUnauthorized)
 		f.expect(method).respond(fields{})
-		f.expect("queue.consume")
+		if result != nil {
+			f.expect("queue.consume")
+		}
 	}
 }
 

@@ -46,9 +46,14 @@ type runner struct {
 }
 
 func newRunner(consumer *Consumer, routeOf func(string) *route, options WorkerOptions) *runner {
-	return &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
+	r := &runner{consumer: consumer, routeOf: routeOf, options: options, gate: newGate(),
 		acks:  ackBatcher{held: map[ackBatchKey]*ackBatch{}, sent: map[*Job]struct{}{}},
 		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}, heldBack: map[*Job]struct{}{}}
+	if options.Concurrency == 1 {
+		own := *consumer
+		own.onQueued, r.consumer = r.endHold, &own
+	}
+	return r
 }
 
 func (r *runner) run(ctx context.Context) error {
@@ -162,6 +167,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 	for _, job := range jobs {
 		job.runner = r
 	}
+	jobs = r.afterAck(ctx, jobs)
 	if suspect := r.suspectIn(jobs); suspect != nil {
 		r.isolate(ctx, detached, suspect, jobs)
 		return nil
@@ -217,6 +223,9 @@ func (r *runner) process(ctx, detached context.Context, job *Job, route *route) 
 		r.mu.Lock()
 		r.busy--
 		delete(r.acks.sent, job)
+		if r.acks.awaited == job {
+			r.acks.awaited = nil
+		}
 		r.mu.Unlock()
 		job.processed.Store(true)
 		r.wake()

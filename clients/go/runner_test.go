@@ -2,6 +2,7 @@ package rukun_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -73,16 +74,25 @@ func succeed(context.Context, *rukun.Job) error { return nil }
 func TestRejectedAckFailsTheAttemptWithThatReason(t *testing.T) {
 	t.Parallel()
 	f := scriptWorker(t, rukun.WorkerOptions{}, succeed, fields{"id": "d1"})
-	f.expect("queue.ack").reject(rukun.ErrForbidden)
+	ack := f.expect("queue.ack")
+	f.expect("queue.consume")
+	ack.reject(rukun.ErrForbidden)
 	equal(t, strings.Contains(fmt.Sprint(f.expect("queue.nack").fields["reason"]), "forbidden"), true)
 }
 
 func TestBackpressureEndsWhenAnExtensionFindsTheJobGone(t *testing.T) {
 	t.Parallel()
-	f := scriptWorker(t, rukun.WorkerOptions{Visibility: 100 * time.Millisecond}, succeed, fields{"id": "d1"})
+	lost := make(chan error, 1)
+	f := scriptWorker(t, rukun.WorkerOptions{Visibility: 100 * time.Millisecond,
+		OnError: func(_ *rukun.Job, err error) {
+			if errors.Is(err, rukun.ErrGone) {
+				lost <- err
+			}
+		}}, succeed, fields{"id": "d1"})
 	isSettling := false
-	for request := receive(t, f.requests); request.method != "queue.consume"; request = receive(t, f.requests) {
+	wantError(t, respondUntil(f, lost, func(request *fakeRequest) {
 		switch {
+		case request.method == "queue.consume": // It accompanies the ack.
 		case request.method != "queue.extend":
 			equal(t, request.method, "queue.ack")
 			isSettling = true
@@ -92,7 +102,7 @@ func TestBackpressureEndsWhenAnExtensionFindsTheJobGone(t *testing.T) {
 		default:
 			request.reject(rukun.ErrForbidden)
 		}
-	}
+	}), rukun.ErrGone)
 }
 
 func TestTimeoutDoesNotInterruptTheAckOfAHandler(t *testing.T) {

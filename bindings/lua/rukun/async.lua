@@ -76,7 +76,7 @@ local function completions_of(self)
         task.number = nil
         finish(task)
     end
-    self.waiting = {}
+    self.waiting, self.started = {}, {}
     self.completions, self.process = assert(core.completions_new()), core.process_id()
     return self.completions
 end
@@ -113,6 +113,22 @@ function Loop:await(task, retry, start, ...)
     return receive(task, coroutine.yield())
 end
 
+-- For rukun.handlers: starts a call that its task awaits later, with await_started.
+function Loop:start(start, ...)
+    local arguments = versions.pack(...)
+    arguments[arguments.n + 1] = completions_of(self)
+    local number = start(versions.unpack(arguments, 1, arguments.n + 1))
+    if not number then return nil end
+    self.started[number] = { number = number }
+    return self.started[number]
+end
+
+function Loop:await_started(task, call)
+    if call.results then return versions.unpack(call.results, 1, call.results.n) end
+    self.waiting[call.number], task.number = task, call.number
+    return receive(task, coroutine.yield())
+end
+
 -- For on_lost: the loop steps when this lock is lost, even if no call ends.
 function Loop:wake_at_loss(handle)
     core.lock_lost_start(handle, completions_of(self))
@@ -120,8 +136,9 @@ end
 
 local function take(self, number, ...)
     if not number then return false end
-    local task = self.waiting[number]
-    self.waiting[number] = nil
+    local task, call = self.waiting[number], self.started[number]
+    self.waiting[number], self.started[number] = nil, nil
+    if call then call.results = versions.pack(...) end
     local is_awaited = task ~= nil and task.number == number
     if is_awaited then task.number = nil end
     core.losses_report()
@@ -191,6 +208,7 @@ function async.loop()
         count = 0, -- tasks that have not ended
         tasks = {}, -- those tasks, as keys
         waiting = {},
+        started = {}, -- the calls of Loop:start that have not ended, by number
     }, Loop)
 end
 

@@ -2,6 +2,7 @@
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local hooks = require "rukun.hooks"
 local middleware = require "rukun.middleware"
 local notices = require "rukun.notices"
 local shared = require "rukun.jobs"
@@ -14,6 +15,7 @@ local HOOK_INSTRUCTIONS = 10000 -- between two checks of the clock
 local ERROR_SECONDS = 1 -- the delay of a job whose limiter cannot be asked
 local TASK_PAUSE_SECONDS = 0.01
 local FULL_PAUSE_SECONDS = 0.25
+local ACK_CHECK_MS = 200 -- between two checks for SIGTERM or a request for a token
 local UNLIMITED_MS = 365 * 86400000
 local STALL_SECONDS_MIN = 2 -- as in the other SDKs
 
@@ -147,6 +149,34 @@ end
 function handlers.keeps_ack(job, problem)
     return job.pending_ack ~= nil and not job.is_settled and
         (problem == nil or failures.reason(problem):find(job.pending_ack.rejection, 1, true) ~= nil)
+end
+
+local function await_ack(completions, number, grace)
+    local gives_up_at
+    while true do
+        local has_ended, ok, message, code = core.completions_take(completions)
+        if has_ended then return ok, message, code end
+        hooks.supply_tokens()
+        if stopping.is_stopping() then gives_up_at = gives_up_at or core.clock_now() + grace end
+        if gives_up_at and core.clock_now() >= gives_up_at then core.pending_cancel(number) end
+        core.completions_wait(completions, ACK_CHECK_MS)
+    end
+end
+
+--- Starts a plain ack that leaves with the next consume. Returns nil if that fails, or else a
+--- function that returns the ack's results. `worker` lasts as long as the run.
+function handlers.start_ack(job, worker)
+    local task, client = running.yielding_task(), job.client
+    if task then
+        local call = task.loop:start(core.queue_ack_batched_start, client.handle, job.id)
+        return call and function()
+            return stopping.within(client.deadline, task.loop.await_started, task.loop, task, call)
+        end
+    end
+    worker.completions = worker.completions or core.completions_new()
+    local number = worker.completions and
+        core.queue_ack_batched_start(client.handle, job.id, worker.completions)
+    return number and function() return await_ack(worker.completions, number, client.deadline) end
 end
 
 local ends_the_run = { cancelled = true, closed = true }

@@ -58,6 +58,21 @@ def test_nil_and_a_message_fail_the_job(cluster: Cluster, queue: rukun.Queue, op
 
 
 @pytest.mark.parametrize("start", STARTS)
+def test_each_job_of_a_backlog_starts_after_the_previous_ack(cluster: Cluster, queue: rukun.Queue,
+                                                             start: str) -> None:
+    ids = queue.publish_many(list(range(20)))
+    with lua(cluster, queue, """local previous
+    local function work() print(queue:run(function(job)
+        assert(not previous or previous.is_settled)
+        previous = job
+        return job.data < 19
+    end)) end
+    """ + STARTS[start]) as process:
+        assert outcome(process) == ("true\n", "", 0)
+    assert {queue.status(id).state for id in ids} == {"done"}
+
+
+@pytest.mark.parametrize("start", STARTS)
 def test_sigterm_lets_the_job_finish(cluster: Cluster, queue: rukun.Queue, start: str) -> None:
     running, waiting = queue.publish_many([1, 2])
     with lua(cluster, queue, """local function work() print(queue:run(function(job)

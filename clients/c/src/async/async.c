@@ -317,6 +317,7 @@ rukun_status rukun_queue_ack_batched_start(rukun_pending **out, rukun_client *cl
 {
     struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status = rk_ack_batched_call(&begin.call, client, id, err);
+    if (status == RK_OK) rk_acks_hold_if_expected(client);
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 

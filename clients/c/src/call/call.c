@@ -316,12 +316,18 @@ static void left_done(struct rk_call *call, void *context)
     rk_call_free(call);
 }
 
+/* (lock) */
+static void end_waiting(const struct rk_call *call)
+{
+    if (!call->leaves_with_next) rk_drive_end(call->client);
+}
+
 /* (lock) The caller stops waiting, and the I/O thread frees the call. Unlocks. */
 static void leave(struct rk_call *call, const struct rk_latch *waiter)
 {
     struct rukun_client *client = call->client;
     bool is_done = waiter->is_done;
-    rk_drive_end(client);
+    end_waiting(call);
     call->waiter = NULL;
     call->done = left_done;
     rk_call_abandon(call);
@@ -353,8 +359,9 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
     pthread_mutex_lock(&client->lock);
     uint64_t interrupts = client->interrupts;
     pthread_mutex_unlock(&client->lock);
-    bool is_driving = rk_drive_begin(client);
-    /* A driving caller returns only with the response, so nothing could join its ack. */
+    /* A driving caller returns only with the response, so nothing could join its ack. An
+     * ack that leaves with the next call lets that call drive. */
+    bool is_driving = !call->leaves_with_next && rk_drive_begin(client);
     if (is_driving && call->meanwhile != NULL) call->ends_hold = true;
     rk_call_submit(call);
     if (is_driving) rk_drive_run(client, call, &waiting.waiter);
@@ -366,7 +373,7 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
     bool is_taken = rk_latch_wait(&waiting.waiter, client, interrupts, is_undoable);
     rk_guard_dismiss(&guard);
     if (is_taken) {
-        rk_drive_end(client);
+        end_waiting(call);
         pthread_mutex_unlock(&client->lock);
         return RK_OK;
     }

@@ -31,9 +31,36 @@ enum rk_status rk_ack_batched_call(struct rk_call **out, struct rukun_client *cl
     return status;
 }
 
+/* (lock) The acks that are already held keep their limit. */
+static void hold(struct rk_batched *batched)
+{
+    if (rk_list_is_empty(&batched->calls))
+        batched->held_until_ms = rk_now_ms() + HOLD_MAX_MS;
+}
+
+void rk_acks_hold(struct rukun_client *client)
+{
+    pthread_mutex_lock(&client->lock);
+    hold(&client->calls->batched);
+    pthread_mutex_unlock(&client->lock);
+}
+
+void rk_acks_hold_if_expected(struct rukun_client *client)
+{
+    struct rk_batched *batched = &client->calls->batched;
+    pthread_mutex_lock(&client->lock);
+    bool must_wake = batched->expects_consume && batched->held_until_ms == 0;
+    if (batched->expects_consume) hold(batched);
+    batched->expects_consume = false;
+    pthread_mutex_unlock(&client->lock);
+    if (must_wake) rk_client_wake(client);
+}
+
 void rk_acks_call_begin(const struct rk_call *call)
 {
-    if (call->op == RK_OP_QUEUE_CONSUME) call->client->calls->batched.held_until_ms = 0;
+    if (call->op != RK_OP_QUEUE_CONSUME) return;
+    call->client->calls->batched.held_until_ms = 0;
+    call->client->calls->batched.expects_consume = false;
 }
 
 void rk_acks_responded(const struct rk_call *call)
@@ -41,9 +68,8 @@ void rk_acks_responded(const struct rk_call *call)
     if (call->op != RK_OP_QUEUE_CONSUME || call->keepalives.count == 0) return;
     struct rk_batched *batched = &call->client->calls->batched;
     pthread_mutex_lock(&call->client->lock);
-    /* The acks that are already held keep their limit. */
-    if (rk_list_is_empty(&batched->calls))
-        batched->held_until_ms = rk_now_ms() + HOLD_MAX_MS;
+    hold(batched);
+    batched->expects_consume = call->keepalives.count == 1;
     pthread_mutex_unlock(&call->client->lock);
 }
 

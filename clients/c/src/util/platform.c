@@ -46,6 +46,13 @@ uint64_t rk_now_ms(void)
     return rk_now_us() / 1000;
 }
 
+uint64_t rk_unix_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 bool rk_entropy(void *out, size_t size)
 {
 #ifdef USE_LINUX

@@ -17,6 +17,8 @@
  * the machine is suspended on Linux and macOS. */
 uint64_t rk_now_ms(void);
 uint64_t rk_now_us(void);
+/* Milliseconds since 1970. This clock can jump, and differ from the cluster's. */
+uint64_t rk_unix_ms(void);
 
 /* Fills `out` with unpredictable bytes. Returns false if the system has none. */
 bool rk_entropy(void *out, size_t size);

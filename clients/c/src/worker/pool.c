@@ -21,7 +21,9 @@ struct rk_pool {
     uint32_t member_count, idle_count, acking_count;
     struct rk_list ready; /* never longer than idle_count + acking_count */
     bool is_polling;
-    bool has_backlog; /* the last consume got all the jobs that it asked for */
+    /* The last consume got all the jobs that it asked for. A lone member asks for one, so
+     * that job must also have been ready before the consume. */
+    bool has_backlog;
     /* Only the member that polls uses these. */
     struct rk_visibility visibility;
     bool has_polled;
@@ -132,7 +134,7 @@ static void triage(struct rk_runner *runner, struct rk_work_batch *batch)
 struct poll {
     uint32_t max;
     uint64_t wait_ms;
-    bool is_full; /* the result */
+    bool is_full, was_ready; /* the result; see has_backlog */
 };
 
 /* A thread whose ack is in flight cannot be cancelled. */
@@ -154,6 +156,7 @@ static enum rk_status consume(struct rk_runner *runner, struct poll *poll, rukun
     const char *const single[] = {runner->topic, NULL};
     const char *const *topics = opts.topics != NULL ? opts.topics : single;
     struct rk_visibility *visibility = &runner->pool->visibility;
+    uint64_t began_at_ms = rk_unix_ms();
     enum rk_status status = RK_OK;
     if (opts.visibility_ms == 0)
         status = rk_visibility_shortest(&opts.visibility_ms, visibility, runner->client,
@@ -164,6 +167,10 @@ static enum rk_status consume(struct rk_runner *runner, struct poll *poll, rukun
             &opts, err);
     (void)rk_cancel_disable();
     poll->is_full = rukun_deliveries_count(batch->deliveries) == opts.max;
+    /* If the clocks differ, a wrong guess costs one empty consume or one commit. */
+    poll->was_ready = poll->is_full &&
+                      (poll->wait_ms == 0 ||
+                       rukun_delivery_published_at_ms(batch->deliveries, 0) < began_at_ms);
     if (runner->opts.visibility_ms == 0)
         rk_visibility_note(visibility, topics, batch->deliveries);
     if (status == RK_OK) triage(runner, batch);
@@ -181,8 +188,8 @@ static bool is_temporary(const struct rk_pool *pool, const rukun_error *err)
            status == RK_EFULL;
 }
 
-/* (lock) Hands the runner's admitted jobs to its pool. A lone member takes its job at once.
- */
+/* (lock) Hands the runner's admitted jobs to its pool. A lone member takes its job at once,
+ * or keeps it alive until its ack has ended. */
 static void make_ready(struct rk_runner *runner)
 {
     struct rk_workers *workers = runner->client->workers;
@@ -231,7 +238,8 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
 {
     struct rk_pool *pool = runner->pool;
     uint32_t expected = pool->has_backlog ? pool->acking_count : 0;
-    struct poll poll = {pool->idle_count + expected, expected != 0 ? 0 : POLL_MS, false};
+    struct poll poll = {.max = pool->idle_count + expected,
+                        .wait_ms = expected != 0 ? 0 : POLL_MS};
     pool->is_polling = runner->is_polling = true;
     pthread_mutex_unlock(&runner->client->lock);
     enum rk_status status = consume(runner, &poll, err);
@@ -243,7 +251,7 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     }
     pthread_mutex_lock(&runner->client->lock);
     pool->is_polling = runner->is_polling = false;
-    pool->has_backlog = poll.is_full;
+    pool->has_backlog = pool->member_count == 1 ? poll.was_ready : poll.is_full;
     if (!rk_list_is_empty(&runner->admitted)) make_ready(runner);
     take_surplus(&runner->admitted, pool);
     pthread_cond_broadcast(&pool->changed);
@@ -254,14 +262,24 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     return status;
 }
 
-/* A lone thread waits for each ack before it takes another job, and so does one with a rate
- * limit. The last member to finish polls for all of them. */
+/* A consume from several topics chooses one before the ack frees the group's next job. */
+static bool may_change_topic(const struct rk_runner *runner)
+{
+    const rukun_work *job = &runner->work->shown;
+    return topic_at(runner, 1) != NULL &&
+           rukun_delivery_group(job->deliveries, job->index) != NULL;
+}
+
+/* A thread with a rate limit waits for each ack before it takes another job. The last
+ * member to finish polls for all of them. */
 bool rk_pool_expect(struct rk_runner *runner)
 {
     struct rukun_client *client = runner->client;
     struct rk_pool *pool = runner->pool;
     pthread_mutex_lock(&client->lock);
-    runner->is_acking = pool->member_count > 1 && runner->opts.limiter == NULL;
+    runner->is_alone = pool->member_count == 1;
+    runner->is_acking =
+        runner->opts.limiter == NULL && !(runner->is_alone && may_change_topic(runner));
     pool->acking_count += runner->is_acking;
     runner->is_polling = runner->is_acking && pool->has_backlog && !pool->is_polling &&
                          rk_list_is_empty(&pool->ready) &&
@@ -280,7 +298,10 @@ void rk_pool_poll_early(void *context)
     rukun_error_init(&err);
     pthread_mutex_lock(&runner->client->lock);
     (void)poll_once(runner, &err);
+    bool is_held = !rk_list_is_empty(&runner->client->calls->batched.calls);
     pthread_mutex_unlock(&runner->client->lock);
+    /* The consume may have failed before it could send the ack. See rk_acks_hold. */
+    if (is_held && runner->is_alone) rk_client_wake(runner->client);
 }
 
 /* (lock) */

@@ -352,6 +352,8 @@ static enum rk_status ack(struct rk_runner *runner, const struct rk_work *work,
     if (rk_pool_expect(runner)) {
         call->meanwhile = rk_pool_poll_early;
         call->meanwhile_context = runner;
+        call->leaves_with_next = runner->is_alone;
+        if (runner->is_alone) rk_acks_hold(client);
     } else {
         call->ends_hold = is_last;
     }

@@ -3,8 +3,9 @@
  * Threads with the same topic and options form a pool. One idle member consumes a job for
  * each idle member, so a worker never holds a job that it cannot start. During a backlog, a
  * member that only waits for its ack counts too, which saves a round trip. If that ack is
- * slow, the job that was consumed for it is returned after a second. All pools of a
- * client follow the same rules for suspects, which are jobs that may crash the process.
+ * slow, the job that was consumed for it is returned after a second, or kept alive if the
+ * pool has one member. All pools of a client follow the same rules for suspects, which are
+ * jobs that may crash the process.
  * See "Worker scheduling" at the end of this file. */
 #ifndef RUKUN_WORKER_WORKER_H
 #define RUKUN_WORKER_WORKER_H
@@ -90,6 +91,7 @@ struct rk_runner {
     struct rk_work_batch *batch;
     struct rk_list admitted; /* of that batch */
     bool is_idle, is_acking, is_polling;
+    bool is_alone; /* in its pool, when its last ack began */
 };
 
 /* drain.c */
@@ -200,6 +202,20 @@ uint64_t rk_pools_next(struct rukun_client *client);
  * Neither is a handler's own ack, unless it has only a result of up to 256 bytes. In
  * Python, the ack of a result that a typed handler returns lends its slot as a plain one
  * does.
+ *
+ * --- One slot
+ *
+ * A worker with one slot also sends its plain ack and its next consume together, in that
+ * order, so that they share a commit. The next handler starts only after the ack has
+ * succeeded or failed for good. A job that has waited 1 s for that is returned, and the
+ * worker does not consume again until the ack has ended.
+ *
+ * The consume waits for the ack's response if the worker has several topics and the job
+ * has an ordering group. It would otherwise choose a topic before the group's next job is
+ * ready.
+ *
+ * In C and Lua, one thread waits for both responses, so that consume does not wait for
+ * jobs. It is sent only during a backlog, and its job is kept alive instead of returned.
  *
  * --- Blocked jobs
  *

@@ -69,6 +69,8 @@ type Request struct {
 	Depth         int  // how deeply containers nest in the values of the fields
 	Waits         bool // a long poll, whose response is not due at once
 	MaxWaits      int  // if positive, it is not sent when this many long polls are pending
+	// IsHeld lets it wait for the connection's next request, or for Flush.
+	IsHeld bool
 }
 
 // Reply is the end of a request. Exactly one field is set.
@@ -166,9 +168,14 @@ func (c *Conn) Send(request *Request, handle func(Reply)) (uint64, error) {
 		c.waits++
 	}
 	c.expectResponse(request.Waits)
-	c.signalWriter()
+	if !request.IsHeld {
+		c.signalWriter()
+	}
 	return id, nil
 }
+
+// Flush writes the requests that are held.
+func (c *Conn) Flush() { c.signalWriter() }
 
 func appendRequestHeader(out []byte, id uint64, method string, fieldCount int) []byte {
 	out = msgpack.AppendUint(msgpack.AppendArrayHeader(out, 4), kindRequest)

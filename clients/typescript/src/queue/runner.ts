@@ -58,6 +58,8 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private readonly heldBack = new Set<Job<T>>();
   /** Those whose batched acks are in flight. Up to `concurrency` lend their slots to the poll. */
   private readonly acking = new Set<Job<T>>();
+  /** With one slot, the job whose ack must end before another handler starts. */
+  private awaited: Job<T> | undefined;
   private readonly acks: AckBatcher<Job<T>>;
   private readonly hung: HungHandlers<T>;
   private readonly stopping = new AbortController();
@@ -76,7 +78,9 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   private failure: { error: unknown } | undefined;
 
   constructor(private readonly source: Source<T>, private readonly settings: RunnerSettings<T>) {
-    this.acks = new AckBatcher(source.core, settings.isNonBlocking, (job) => {
+    // With one slot, no other handler can block the event loop while an ack is held.
+    const mayHold = settings.isNonBlocking || settings.concurrency === 1;
+    this.acks = new AckBatcher(source.core, mayHold, (job) => {
       if (!this.heldBack.has(job)) this.acking.add(job);
       this.wake();
     });
@@ -123,6 +127,10 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
   }
 
   batchAck(job: Job<T>, result?: string): Promise<boolean> {
+    if (this.settings.concurrency === 1) {
+      if (result !== undefined) return Promise.resolve(false); // No consume would join it.
+      this.awaited = job;
+    }
     return this.acks.add(job, result);
   }
 
@@ -294,14 +302,37 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     const max = probe ? 1 : Math.min(free, tokens);
     const pollMs = source === this.source ? POLL_MS : resumeMs;
     const waitMs = this.hasPolled && !probe ? pollMs : 0;
-    const jobs = await source.take(
+    let jobs = await source.take(
       { max, waitMs, visibilityMs, keepalive: true, stop }, { signal, deadlineMs });
     this.hasPolled = true;
     for (const job of jobs) job.worker = this;
+    if (this.awaited && jobs.length > 0) jobs = await this.afterAck(jobs);
     const suspect = jobs.find((job) => this.gate.mayIsolate(job));
     this.probe = undefined;
     if (suspect) await this.isolate(suspect, jobs, probe !== undefined);
     else await this.acks.whileStarting(() => this.start(jobs));
+  }
+
+  /**
+   * Keeps a worker with one slot serial. Waits for the previous job's ack, and returns the jobs
+   * that the worker still has. If that ack is slow, they go to other workers.
+   */
+  private async afterAck(jobs: Job<T>[]): Promise<Job<T>[]> {
+    const { signal } = this.stopping;
+    const mustWait = (): boolean => this.awaited !== undefined && !signal.aborted;
+    await this.waitWhile(now() + HOLD_BACK_MS, mustWait);
+    // After an error, the job stays alive and waits here.
+    if (mustWait()) await Promise.all(jobs.map((job) => job.giveBack(signal)));
+    while (mustWait()) await this.changed();
+    return jobs.filter((job) => job.isOpen);
+  }
+
+  /** Whether the job's ack can leave with the next consume. */
+  private mayBatch(job: Job<T>, route: Route<T>): boolean {
+    // A consume from several topics chooses one before the ack frees the group's next job.
+    if (this.settings.concurrency === 1 && job.group && this.source.topics.length > 1) return false;
+    // No consume follows a suspect, and perhaps none follows a job with a rate limit.
+    return !job.mustRunAlone && !route.admission;
   }
 
   /**
@@ -360,9 +391,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
         if (job.isOpen && !job.isLost) await this.source.requeue([job]);
       } else if (job.isOpen) { // Otherwise, the worker has reached its shutdown timeout.
         hasStarted = true;
-        // No consume follows a suspect, and perhaps none follows a job with a rate limit.
-        // A worker with one slot stays strictly serial.
-        job.mayBatch = this.settings.concurrency > 1 && !job.mustRunAlone && !route.admission;
+        job.mayBatch = this.mayBatch(job, route);
         await job.process(async () => {
           try {
             await route.run(job, this);
@@ -388,6 +417,7 @@ export class Runner<T> implements Settler, HandlerObserver<T> {
     this.running.delete(job);
     this.acking.delete(job);
     this.heldBack.delete(job);
+    if (this.awaited === job) this.awaited = undefined;
     this.wake();
   }
 

@@ -36,15 +36,6 @@ def test_one_poll_asks_for_as_many_jobs_as_there_are_free_slots(sdk):
     script.stops()
 
 
-def test_a_worker_with_one_slot_waits_for_each_ack(sdk):
-    script, _ = running(sdk)
-    script.handler_ends("a")
-    ack = script.expect("queue.ack", jobs=["a"])
-    script.forbid()
-    ack.forward()
-    script.stops()
-
-
 @needs("worker_concurrency", "worker_slots")
 def test_an_ack_in_flight_lends_its_slot(sdk):
     script = Worker(sdk, concurrency=2)

@@ -85,6 +85,7 @@ class Scheduler:
     A handler that is written off no longer counts, and blocks no job.
 
     Up to `concurrency` jobs whose batched acks are in flight lend their slots to the next fetch.
+    With one slot, the job of that fetch starts only after the ack has ended.
 
     limits: of each topic's handler.
     wake: ends every `Wait`.
@@ -174,12 +175,19 @@ class Scheduler:
             self._wake()
 
     def may_batch(self, job: BaseJob) -> bool:
-        """Whether the ack of a successful handler can leave with the next fetch. A worker with
-        one slot stays strictly serial."""
+        """Whether the ack of a successful handler can leave with the next fetch."""
         attempt = job._attempt
-        return self.concurrency > 1 and attempt.state is State.RUNNING and not (
+        if self.concurrency == 1 and self._must_ack_first(job):
+            return False
+        return attempt.state is State.RUNNING and not (
             self.is_stopping or job.alone or job.topic in self._paces or attempt.is_inherited
             or attempt.sets.has_waited or (attempt.settler and job in attempt.settler.late_reports))
+
+    def _must_ack_first(self, job: BaseJob) -> bool:
+        """A fetch from several topics chooses one before the ack frees the group's next job. A
+        result in a job set may wait for space, and must then give up its slot."""
+        return bool(job.group and len(self.limits) > 1 or
+                    job.jobset and job._attempt.result is not None)
 
     def note_ack(self, job: BaseJob) -> None:
         """The job's batched ack has started, and may have ended already."""
@@ -219,11 +227,29 @@ class Scheduler:
                 yield from self._wait(self._clock() + pause)
                 continue
             probed, pause = None, 0.0
+            if jobs and self._awaits_ack():
+                jobs = yield from self._after_ack(jobs)
             suspect = next((job for job in jobs if job.alone and not self._live.blocker(job)), None)
             if suspect is None or self._live.suspect() or self.is_stopping:
                 yield from self._start(jobs)
             elif (yield from self._isolate(suspect, jobs, is_probe)):
                 probed = suspect.topic
+
+    def _awaits_ack(self) -> bool:
+        return self.concurrency == 1 and any(job._attempt.is_batched for job in self.jobs)
+
+    def _after_ack(self, jobs: list[BaseJob]) -> Steps[list[BaseJob]]:
+        """Waits for the previous job's ack, and returns the jobs that the worker still has. If
+        that ack is slow, they go to other workers."""
+        yield from self._wait(self._clock() + _HOLD_BACK_SECONDS, lambda: not self._awaits_ack())
+        kept = []
+        for job in jobs:
+            if self.is_stopping or not self._awaits_ack() or \
+                    not (yield from _postpone(job, 0, "the previous ack")):
+                kept.append(job)
+        while self._awaits_ack() and not self.is_stopping:
+            yield Wait(None)
+        return [job for job in kept if not job.is_lost]
 
     def _held_back_now(self) -> list[BaseJob]:
         return [job for job in self._held_back if job._attempt.acking_since < math.inf]

@@ -12,6 +12,8 @@ from .script import Request, Script
 
 _METHODS = ["queue.consume", "queue.ack", "queue.nack", "queue.return", "queue.progress",
             "queue.wait_for", "limit.take"]
+#: The time at which a scripted job was published: after its poll began, so it is no backlog.
+_PUBLISHED_AT = 2 ** 48
 
 
 class Worker(Script):
@@ -49,7 +51,8 @@ class Worker(Script):
         self._data[delivery["id"]] = data
         if overrides.get("last_attempt"):  # As in a node's response.
             overrides["is_final"] = True
-        self._deliveries[data] = delivery | {"topic": topic} | overrides
+        self._deliveries[data] = delivery | {
+            "topic": topic, "published_at": _PUBLISHED_AT, **overrides}
         return self._deliveries[data]
 
     def suspect(self, data: str, **overrides: Any) -> Fields:
