@@ -232,6 +232,16 @@ void rk_pools_tick(struct rukun_client *client, uint64_t now)
     abandon_all(&expired);
 }
 
+/* (lock) After a poll, each job needs a member, and so does the next poll. An idle runner
+ * is one of them. If it leaves instead, that wakes all the others. */
+static void wake_members(const struct rk_runner *runner)
+{
+    struct rk_pool *pool = runner->pool;
+    if (!runner->is_idle) pthread_cond_signal(&pool->changed);
+    rk_list_each (at, &pool->ready)
+        pthread_cond_signal(&pool->changed);
+}
+
 /* (lock) Unlocks during the request. A consume that counts on acks in flight does not wait
  * for jobs, because those acks may turn out to be slow. */
 static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
@@ -254,7 +264,7 @@ static enum rk_status poll_once(struct rk_runner *runner, rukun_error *err)
     pool->has_backlog = pool->member_count == 1 ? poll.was_ready : poll.is_full;
     if (!rk_list_is_empty(&runner->admitted)) make_ready(runner);
     take_surplus(&runner->admitted, pool);
-    pthread_cond_broadcast(&pool->changed);
+    wake_members(runner);
     if (rk_list_is_empty(&runner->admitted)) return status;
     pthread_mutex_unlock(&runner->client->lock);
     abandon_all(&runner->admitted);
