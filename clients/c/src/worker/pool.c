@@ -8,6 +8,9 @@
 enum {
     POLL_MS = 20000,
     IDLE_CHECK_MS = 1000, /* a waiting member notices an interrupt within this time */
+    /* Those that wait for a poll look only for their cancellation. In a large pool, they do
+     * so less often, or these checks would cost more than the jobs. */
+    POOL_CHECK_MS = 25, /* per member */
     ERROR_PAUSE_MS = 500,
     POSTPONE_MS = 1000,
     READY_MS = 1000, /* how long a consumed job may wait for a thread */
@@ -317,7 +320,7 @@ void rk_pool_poll_early(void *context)
 /* (lock) */
 static void wait_idle(const struct rk_runner *runner, pthread_cond_t *changed, uint64_t ms)
 {
-    rk_cond_wait_ms(changed, &runner->client->lock, rk_sooner(ms, IDLE_CHECK_MS));
+    rk_cond_wait_ms(changed, &runner->client->lock, ms);
     if (!rk_list_is_empty(&runner->pool->ready)) return;
     pthread_mutex_unlock(&runner->client->lock);
     rk_runner_cancel_point(runner);
@@ -337,14 +340,17 @@ enum rk_status rk_pool_next(struct rk_runner *runner, rukun_error *err)
     runner->is_acking = false;
     while (status == RK_OK && rk_list_is_empty(&pool->ready)) {
         uint64_t closed_ms = rk_gate_closed_ms(client->workers, rk_now_ms());
+        uint64_t check_ms = (uint64_t)POOL_CHECK_MS * pool->member_count;
         if (pool->is_polling)
-            wait_idle(runner, &pool->changed, IDLE_CHECK_MS);
+            wait_idle(runner, &pool->changed,
+                      check_ms > IDLE_CHECK_MS ? check_ms : IDLE_CHECK_MS);
         else if ((status = rk_runner_stop_reason(runner)) != RK_OK)
             (void)rk_error_set(err, status, "%s",
                                status == RK_ECLOSED ? "client is closed"
                                                     : "cancelled by the caller");
         else if (closed_ms != 0)
-            wait_idle(runner, &client->workers->changed, closed_ms);
+            wait_idle(runner, &client->workers->changed,
+                      rk_sooner(closed_ms, IDLE_CHECK_MS));
         else
             status = poll_once(runner, err);
     }
