@@ -42,19 +42,30 @@ static void set_busy_count(struct rpc_connection *connection, uint32_t count)
     connection->base.stream.expects_output = count > 0;
 }
 
+static void remove_call(struct rpc_call *call)
+{
+    struct rpc_connection *connection = call->connection;
+    connection->in_flight--;
+    if (!call->is_wait) set_busy_count(connection, connection->base.busy_count - 1);
+    free_call(connection->rpc, call);
+}
+
+/* Dropping a call can run the host's timers, which may end any of the others. */
 static void drop_calls(struct rpc_connection *connection, bool keeps_changes)
 {
-    connection->in_flight = 0;
+    struct rk_list dropped;
+    rk_list_init(&dropped);
     rk_list_each_safe (link, &connection->calls) {
-        struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
-        if (keeps_changes && call->call.is_unpublished) {
-            connection->in_flight++;
+        if (keeps_changes && RK_CONTAINER(link, struct rpc_call, link)->call.is_unpublished)
             continue;
-        }
-        rk_calls_drop(connection->rpc->services->calls, &call->call);
-        free_call(connection->rpc, call);
+        rk_list_remove(link);
+        rk_list_push_back(&dropped, link);
     }
-    set_busy_count(connection, connection->in_flight);
+    while (!rk_list_is_empty(&dropped)) {
+        struct rpc_call *call = RK_CONTAINER(dropped.next, struct rpc_call, link);
+        rk_calls_drop(connection->rpc->services->calls, &call->call);
+        remove_call(call);
+    }
 }
 
 static void finish_if_logged_out(struct rpc_connection *connection)
@@ -128,9 +139,7 @@ static bool is_excess_watch(const struct rpc_connection *connection,
 static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
-    connection->in_flight--;
-    if (!call->is_wait) set_busy_count(connection, connection->base.busy_count - 1);
-    free_call(connection->rpc, call);
+    remove_call(call);
     finish_if_logged_out(connection);
     rk_connection_update(&connection->base);
 }
