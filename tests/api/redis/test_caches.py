@@ -182,8 +182,14 @@ def test_no_old_value_is_read(cluster, count, after):
 def test_no_old_value_while_invalidations_are_cut(cluster, store, count, after):
     """Redis cuts the subscribers again and again: what is published meanwhile is lost."""
     losses = cluster["n1"].metric("rukun_redis_losses_total")
-    with store.connect() as connection, \
-            Meanwhile(0.02, lambda: connection("CLIENT", "KILL", "TYPE", "pubsub")):
+
+    def cut():
+        """On a busy machine, the nodes would otherwise never get to use a copy."""
+        if all(node.metric("rukun_lru_live") == 1 for node in cluster):
+            time.sleep(0.02)
+            store("CLIENT", "KILL", "TYPE", "pubsub")
+
+    with Meanwhile(0.005, cut):
         old, copies = rounds(cluster, count, after)
     assert old == []
     assert copies > 0 if after is session else copies == 0, copies

@@ -64,7 +64,9 @@ def test_too_few_replicas():
             assert "too few responding replicas" in rejected["detail"]
         assert not node.post("/cache/get", {"key": "n"})["found"], "a read waits for nobody"
         replica.start()
-        assert node.post("/cache/add", WRITES["/cache/add"])["value"] == 1
+        wait_until(lambda: node.post("/queue/publish", WRITES["/queue/publish"]).status == 200,
+                   what="the replica has it in time again")
+        assert not node.post("/cache/get", {"key": "n"})["found"], "a rejected write ran later"
 
 
 def test_a_script_that_fails_in_its_midst():

@@ -53,7 +53,8 @@ def test_a_burst_on_a_large_cluster() -> None:
     with RedisCluster(layout=RedisCluster.even_layout(3), node_timeout_ms=60_000) as redis:
         for number, master in enumerate(redis.servers):
             tag = next(tag for tag in range(99) if redis.owner(redis.slot(tag)) is master)
-            master("DEBUG", "POPULATE", 1_000_000, f"{{{tag}}}other{number}")
+            with master.connect(timeout=120) as connection:
+                connection("DEBUG", "POPULATE", 1_000_000, f"{{{tag}}}other{number}")
         with Cluster(1, ["--engine", "redis", "--redis-url", redis.url()]) as nodes, \
                 nodes.wait_ready()["n1"].connect(timeout=120) as rpc:
             for number in [rpc.send("cache.put", key=key, value=1) for key in keys]:
