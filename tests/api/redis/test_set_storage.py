@@ -89,7 +89,7 @@ def test_a_page_of_the_list_asks_a_limited_number_of_topics(sets: Bounded) -> No
 
 @pytest.mark.full
 def test_a_set_that_fills_redis_completes(sets: Bounded) -> None:
-    sets.redis("SETRANGE", "other data", 6 << 20, "x")
+    sets.redis("SETRANGE", "other data", (6 << 20) - sets.lua_bytes, "x")
     sets("jobset.open", **SET, on_success={"topic": "next", "data": 1})
     while sets("queue.publish", topic="t", jobset="s", messages=[{"data": 1}] * 100):
         pass

@@ -75,7 +75,10 @@ def test_a_burst_from_all_nodes_stops_at_the_limit_and_a_delete_ends_that(master
         with nodes["n1"].connect() as connection:
             connection.call("queue.publish", topic="jobs", data="m" * 100000)
             connection.call("lock.acquire", resource="r", owner="o")
-            connection.call("cache.delete", keys=stored[:4 * MIB // value_size])
+            # That publish has loaded scripts, whose memory counts in Redis 8.
+            for part in range(master_count):
+                connection.call("cache.delete",
+                                keys=stored[part::master_count][:4 * MIB // value_size])
             keys = [f"again{number}" for number in range(8)]
             assert put_many(connection, keys, "v" * 8000) == keys
 

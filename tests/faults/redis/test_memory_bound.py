@@ -21,6 +21,8 @@ class Bounded:
         self.redis, self.rpc, self.peak = redis, rpc, 0.0
         self.has_reserves = False
         self.growth = 0  # bytes beyond 1.2 times maxmemory that are allowed
+        # Redis 8 counts the heap of Lua, whose garbage comes and goes.
+        self.lua_bytes = 0 if "redis_version:7." in redis("INFO", "server") else 2 << 20
         self.clients = (f"client-{number:032}" for number in itertools.count())
 
     def share(self) -> float:
@@ -28,7 +30,7 @@ class Bounded:
         used, limit = (int(info.split(f"\n{name}:")[1].split()[0])
                        for name in ("used_memory", "maxmemory"))
         self.peak = max(self.peak, used / limit)
-        assert used <= 1.2 * limit + self.growth, info
+        assert used <= 1.2 * limit + self.growth + self.lua_bytes, info
         return used / limit
 
     def many(self, method: str, requests: list[dict[str, Any]]) -> list[Any]:
@@ -131,8 +133,8 @@ def keep_jobs_later(call: Bounded) -> None:
 def test_every_job_of_a_full_redis_fails(call: Bounded, fail: Callable[[Bounded], None],
                                          settings: dict[str, Any], options: dict[str, Any]) -> None:
     call("queue.configure", topic="t", deliveries_max=9, **settings)
-    if not call.has_reserves:
-        call.redis("SETRANGE", "other data", 7 << 20, "x")  # fewer messages then fill Redis
+    if not call.has_reserves:  # fewer messages then fill Redis
+        call.redis("SETRANGE", "other data", (7 << 20) - call.lua_bytes, "x")
     count = call.fill(**options)
     if not call.has_reserves:
         has_jobs = "keep_ms" in settings or fail is keep_jobs_later
