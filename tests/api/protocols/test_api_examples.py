@@ -100,7 +100,8 @@ def run_job_sets(runner):
     do("queue.publish", topic="parts", jobset="import-42", messages=[{"data": 1}, {"data": 2}])
     do("queue.ack", id=do("queue.consume", topic="parts")["id"], value=50)
     do("queue.publish", topic="imports", data=1)
-    runner.real[runner.examples["queue.wait_for"][0]["id"]] = do("queue.consume", topic="imports")["id"]
+    parent = do("queue.consume", topic="imports")["id"]
+    runner.real[runner.examples["queue.wait_for"][0]["id"]] = parent
     runner.run("queue", "wait_for")
     do("queue.drop", topic="imports")
     runner.run("jobset", "seal retain info results hashes list cancel")

@@ -140,7 +140,8 @@ class History:
             self.children.call("publish", data=name, jobset=name)
         has_ended = "ended_at" in self.rpc.call("jobset.seal", **own)
         self.log.append(("wait", document, run.version))
-        self.jobs.call("wait_for", id=run.delivery, to=own["topic"], jobset=name, delay_ms=DAY // 24)
+        self.jobs.call("wait_for", id=run.delivery, to=own["topic"], jobset=name,
+                       delay_ms=DAY // 24)
         self.check(self.jobs.call("job", id=run.delivery)["waiting_for"] == own, "no link")
         run.sleeper, run.delivery, run.has_waited = run.delivery, None, True
         if has_ended:
