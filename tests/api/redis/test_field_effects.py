@@ -81,8 +81,10 @@ VALUES = {
 READS = {"check", "controls", "find", "finished", "groups", "hashes", "history", "info", "job",
          "list", "outbox", "peek", "results", "stats", "subscriptions", "table", "tenants",
          "top", "watch"}
-#: The one excuse that a run may not need, because a sample can fall into its scenario.
+#: A run may not need these two excuses. A sample can fall into its scenario, and the keys of the
+#: scenarios can fill more than one page.
 BEFORE_A_SAMPLE = ("queue.history cache.history", "topic cache", "", "it has no sample yet")
+WITHIN_A_PAGE = ("cache.find", "limit", "", "Redis returns a whole SCAN page")
 #: Operations, fields, a condition on the other fields of the request, and why those fields can
 #: have no visible effect. In a condition, `a b` means that one of them is there, and `!a` that it
 #: is not.
@@ -101,7 +103,6 @@ EXCUSES = [
     ("queue.return", "snooze", "delay_ms", "it applies when the message is due"),
     ("queue.subscribe", "force", "", "the topic has no pause, limit or consumer"),
     ("jobset.retain", "ttl_ms owner", "", "eviction"),
-    ("queue.wait_for", "other_topics other_jobsets", "", "eviction"),
     # The response is what the caller asked for.
     (" ".join(f"*.{verb}" for verb in [*READS, "get"]), "client seq", "", "a read may be repeated"),
     ("queue.publish", "report_duplicates", "data", "a single message reports only a duplicate"),
@@ -113,7 +114,7 @@ EXCUSES = [
     ("queue.redrive", "limit", "ids", "the IDs are the limit"),
     ("queue.redrive", "data", "to", "`to` skips a delayed job, as `count` shows"),
     ("cache.get", "takeover_ms", "fill_token", "librukun repeats it when it releases a token"),
-    ("cache.find", "limit", "", "Redis returns a whole SCAN page"),
+    WITHIN_A_PAGE,
     ("cache.configure", "policy", "", "`none` is the only policy of the Redis engine"),
 ]
 #: What only the embedded engine has: it evicts entries itself, while Redis has its own policy.
@@ -208,7 +209,7 @@ def test_every_field_has_an_effect_or_is_rejected(results):
     assert [f"{engine}: {operation} ignores {name} beside {' '.join(sorted(others))}"
             for engine, operation, name, others in ignored
             if excuse_for(operation, name, others) is None] == []
-    used = {BEFORE_A_SAMPLE, *(excuse_for(*trial) for _, *trial in ignored)}
+    used = {BEFORE_A_SAMPLE, WITHIN_A_PAGE, *(excuse_for(*trial) for _, *trial in ignored)}
     assert [excuse for excuse in EXCUSES if excuse not in used] == []
 
 
