@@ -87,20 +87,30 @@ static void on_job(void *context, const struct rk_reply *reply)
                                                                 : RK_SLICE_EMPTY);
 }
 
+static void reject(struct lookup *lookup, enum rk_status status, const char *field,
+                   const char *text)
+{
+    struct rk_reply error;
+    rk_broker_error(&error, RK_OP_QUEUE_REDRIVE, status, field, "%s", text);
+    rk_held_respond(&lookup->held, &error);
+}
+
 /* The ID is that of a message in the topic, or else that of the job that it came from. */
 static void on_peek(void *context, const struct rk_reply *reply)
 {
+    /* Without this response, the job could be waiting for a set. */
+    if (reply->status != RK_OK && rk_status_info(reply->status)->is_retryable) {
+        reject(context, reply->status, NULL, reply->text);
+        return;
+    }
     if (reply->status != RK_OK || reply->message_count == 0) {
         ask(context, RK_OP_QUEUE_JOB, RK_SLICE_EMPTY, on_job);
         return;
     }
     if (reply->messages[0].waiting_for.count != 0) {
-        struct lookup *lookup = context;
-        struct rk_reply error;
-        rk_broker_error(&error, RK_OP_QUEUE_REDRIVE, RK_EINVAL, "data",
-                        "the job waits for a job set that has its old data; repair the "
-                        "set's jobs, or publish a new job");
-        rk_held_respond(&lookup->held, &error);
+        reject(context, RK_EINVAL, "data",
+               "the job waits for a job set that has its old data; repair the set's jobs, "
+               "or publish a new job");
         return;
     }
     const struct rk_headers *headers = &reply->messages[0].headers;
