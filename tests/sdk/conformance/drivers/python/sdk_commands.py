@@ -12,6 +12,7 @@ import gc
 import inspect
 import json
 import math
+import os
 import sys
 import threading
 import time
@@ -27,6 +28,8 @@ from tenant_commands import done as done
 from tenant_commands import options as options
 
 _OUTPUT = threading.Lock()
+#: With PYTHONUNBUFFERED, sys.stdout loses the rest of a long line if a pause interrupts the write.
+_STDOUT = os.fdopen(1, "w", closefd=False)
 SCOPE = contextvars.ContextVar("scope", default="")
 
 
@@ -40,8 +43,8 @@ class Crash(BaseException):
 
 def write(**message: Any) -> None:
     with _OUTPUT:
-        sys.stdout.write(json.dumps(message) + "\n")
-        sys.stdout.flush()
+        _STDOUT.write(json.dumps(message) + "\n")
+        _STDOUT.flush()
 
 
 def decode(value: Fields) -> Any:
