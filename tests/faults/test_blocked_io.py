@@ -4,10 +4,13 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
+import sys
 from collections.abc import Callable
 
 import pytest
 
+from harness.paths import ROOT
 from harness.rukun_cluster import Cluster, wait_until
 from harness.slow_disk import HANGS_MS, SlowDisks
 
@@ -46,6 +49,27 @@ def test_a_blocked_log_delays_no_request(
         if resumes:
             wait_until(reports_all_drops)
         assert node.stop() == 0
+
+
+def test_the_last_lines_outlast_a_stalled_log_thread(
+        fresh: Callable[..., Cluster], tmp_path: pathlib.Path) -> None:
+    cluster = fresh(size=1, start=False, flags=["--groups", "1"])
+    node, path = cluster["n1"], tmp_path / "pipe"
+    os.mkfifo(path)
+    node.prefix = ["sh", "-c", 'exec "$@" 2>"$0"', str(path)]
+    with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0) as pipe:
+        cluster.start()
+        cluster.wait_ready()
+        (thread,) = (task for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+                     if (task / "comm").read_text().strip().endswith("log"))
+        with subprocess.Popen([sys.executable, "-c", "from harness.pauses import pause; "
+                               f"pause([{thread.name}], 3)"], cwd=ROOT / "tests/support") as pauser:
+            wait_until(lambda: "tracing stop" in (thread / "status").read_text()
+                       or pauser.poll() is not None)
+            if pauser.poll() is not None:
+                pytest.skip("ptrace is not permitted")
+            assert node.stop() == 0
+        assert b"msg=stopp" in pipe.read()
 
 
 @pytest.mark.parametrize("is_repeated", [True, pytest.param(False, marks=pytest.mark.slow)])

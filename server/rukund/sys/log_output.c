@@ -13,7 +13,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { BUFFER_SIZE = 256 << 10, FLUSH_MS = 1000, FLUSH_STEP_MS = 2 };
+enum {
+    BUFFER_SIZE = 256 << 10,
+    FLUSH_BLOCKED_MS = 1000, /* the reader is slow, or gone */
+    FLUSH_MS = 5000,         /* a busy machine does not run the thread */
+    FLUSH_STEP_MS = 2,
+};
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t has_lines = PTHREAD_COND_INITIALIZER;
@@ -105,6 +110,11 @@ bool rk_log_output_write(struct rk_slice line)
 
 void rk_log_output_flush(void)
 {
-    for (int ms = 0; ms < FLUSH_MS && written != added; ms += FLUSH_STEP_MS)
+    struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
+    int blocked_ms = 0;
+    for (int ms = 0; ms < FLUSH_MS && blocked_ms < FLUSH_BLOCKED_MS && written != added;
+         ms += FLUSH_STEP_MS) {
+        if (poll(&output, 1, 0) == 0) blocked_ms += FLUSH_STEP_MS;
         (void)poll(NULL, 0, FLUSH_STEP_MS);
+    }
 }

@@ -12,6 +12,7 @@
 void rk_log_output_start(void);
 /* Returns false if the buffer has no space, and drops the whole line. */
 bool rk_log_output_write(struct rk_slice line);
-/* Waits until the buffer is empty, but for at most a second. Safe in a signal handler. */
+/* Waits until the buffer is empty, but at most a second for its reader, and five in all.
+ * Safe in a signal handler. */
 void rk_log_output_flush(void);
 #endif
