@@ -38,7 +38,8 @@ target_link_libraries(rk_host_cluster_store PRIVATE rk_flags PUBLIC rk_host_tool
 foreach(test calls waits faults soak timers)
     rk_test(test_host_${test}_store SOURCES test_${test}.c DEPENDS rk_host_cluster_store)
 endforeach()
-set_tests_properties(test_host_starving test_host_soak_store PROPERTIES COST 500)
+# These two take a quarter of the unit tests' time, so they run with --full.
+set_tests_properties(test_host_starving test_host_soak_store PROPERTIES COST 500 LABELS more_seeds)
 foreach(test member_order starving soak soak_store power members restore snapshots placement
              transfers backlog_backup backlog_power majority)
     rk_heavy_tests(test_host_${test})
