@@ -125,9 +125,14 @@ void rk_redis_write_head(struct rk_buf *out, uint32_t arg_count)
     write_count(out, '*', arg_count);
 }
 
+void rk_redis_write_arg_size(struct rk_buf *out, size_t size)
+{
+    write_count(out, '$', size);
+}
+
 void rk_redis_write_arg(struct rk_buf *out, struct rk_slice arg)
 {
-    write_count(out, '$', arg.size);
+    rk_redis_write_arg_size(out, arg.size);
     rk_buf_append_slice(out, arg);
     rk_buf_append(out, "\r\n", 2);
 }
@@ -162,19 +167,22 @@ size_t rk_redis_call_size(const struct rk_redis_call *call)
     return call->bytes.size + head;
 }
 
-void rk_redis_write_call(struct rk_buf *out, const struct rk_redis_call *call)
+void rk_redis_write_script(struct rk_buf *out, const struct rk_redis_call *call,
+                           uint32_t arg_count)
 {
     const struct rk_redis_script *script = call->script;
-    if (script != NULL) {
-        rk_redis_write_head(out, call->arg_count +
-                                     (call->batch_count > 1 ? call->batch_count - 1 : 0));
-        if (call->has_text) {
-            rk_redis_write_arg(out, RK_SLICE_LITERAL("EVAL"));
-            rk_redis_write_arg(out, rk_slice_of(script->text, script->size));
-        } else {
-            rk_redis_write_arg(out, RK_SLICE_LITERAL("EVALSHA"));
-            rk_redis_write_arg(out, rk_slice_of(script->sha, SHA_SIZE));
-        }
+    rk_redis_write_head(out, arg_count);
+    if (call->has_text) {
+        rk_redis_write_arg(out, RK_SLICE_LITERAL("EVAL"));
+        rk_redis_write_arg(out, rk_slice_of(script->text, script->size));
+    } else {
+        rk_redis_write_arg(out, RK_SLICE_LITERAL("EVALSHA"));
+        rk_redis_write_arg(out, rk_slice_of(script->sha, SHA_SIZE));
     }
+}
+
+void rk_redis_write_call(struct rk_buf *out, const struct rk_redis_call *call)
+{
+    if (call->script != NULL) rk_redis_write_script(out, call, call->arg_count);
     rk_buf_append_slice(out, rk_buf_slice(&call->bytes));
 }

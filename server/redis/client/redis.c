@@ -337,6 +337,11 @@ uint64_t rk_redis_eval(struct rk_redis *redis, const struct rk_redis_eval *eval)
     if (is_packed) rk_redis_write_packed(&call->bytes, eval->args, eval->arg_count);
     for (uint32_t i = 0; !is_packed && i < eval->arg_count; i++)
         rk_redis_write_arg(&call->bytes, eval->args[i]);
+    if (eval->batch_reply_size != 0) {
+        const uint8_t *end = call->bytes.data + call->bytes.size - strlen("\r\n");
+        call->argument = rk_slice_of(end - eval->args[0].size, eval->args[0].size);
+        call->merging = eval->merging;
+    }
     return launch(redis, call, eval->key_count > 0 ? eval->keys[0] : RK_SLICE_EMPTY);
 }
 

@@ -186,6 +186,19 @@ struct rk_redis_script {
 #define RK_REDIS_SCRIPT(name)                                                              \
     ((struct rk_redis_script){#name, rk_lua_##name, strlen(rk_lua_##name), ""})
 
+/* Lets the calls of a batch share an argument. A call's argument is then a head, items and
+ * a tail, followed by two parts that only merging uses: a shared head and a member. Calls
+ * with the same shared head and tail leave as one argument: that head, the items of each,
+ * that tail, and the member of each.
+ *
+ * The script still returns a reply for each call, in the order of the members. An integer n
+ * stands for the head of a shared array and its next n items. The size of that head and the
+ * array follow the replies of all calls, for each shared array in turn. */
+struct rk_redis_merging {
+    size_t items_at, tail_at, shared_at, member_at; /* all 0: the call never merges */
+    uint64_t line; /* a call overtakes no earlier one with the same number */
+};
+
 struct rk_redis_eval {
     struct rk_redis_script *script; /* initialised; outlives the answer */
     const struct rk_slice *keys;    /* all in one slot; the first one routes */
@@ -197,6 +210,7 @@ struct rk_redis_eval {
      * with a reply for each argument, of at most this many bytes. Every call still has its
      * own result. */
     uint32_t batch_reply_size;
+    struct rk_redis_merging merging;
     struct rk_redis_ask ask;
 };
 

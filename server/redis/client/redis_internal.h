@@ -97,7 +97,10 @@ struct rk_redis_call {
     uint32_t batch_reply_size; /* 0: it is never part of a batch */
     uint32_t batch_count;      /* of the first call of a batch: its calls, which follow in
                                   link->sent */
-    size_t args_at;            /* in bytes, of a script: where its keys end */
+    uint32_t batch_place;      /* of its reply among those of its batch */
+    struct rk_slice argument;  /* of a call that can be part of a batch; in `bytes` */
+    struct rk_redis_merging merging;
+    size_t args_at; /* in bytes, of a script: where its keys end */
     uint64_t deadline_us;
     uint64_t sent_us;     /* or, since when a bulk or large call waits */
     uint64_t sent_number; /* among all that the link sent */
@@ -334,6 +337,11 @@ void rk_redis_write_head(struct rk_buf *out, uint32_t arg_count);
 void rk_redis_write_arg(struct rk_buf *out, struct rk_slice arg);
 /* All of them as one argument, which is a msgpack array of strings. */
 void rk_redis_write_packed(struct rk_buf *out, const struct rk_slice *args, uint32_t count);
+/* What precedes the bytes of an argument. */
+void rk_redis_write_arg_size(struct rk_buf *out, size_t size);
+/* The start of a script's command, up to the number of its keys. */
+void rk_redis_write_script(struct rk_buf *out, const struct rk_redis_call *call,
+                           uint32_t arg_count);
 void rk_redis_write_call(struct rk_buf *out, const struct rk_redis_call *call);
 size_t rk_redis_call_size(const struct rk_redis_call *call);
 struct rk_redis_call *rk_redis_call_of(const struct rk_redis *redis, uint64_t id);

@@ -189,6 +189,12 @@ struct rk_args {
     uint32_t count, capacity;
 };
 
+/* --- queues_batch.c */
+
+/* Sends a request of RK_SCRIPT_BATCH. */
+void rk_args_batch(const struct rk_args *args, struct rk_ask *call,
+                   const struct rk_slice *keys, uint32_t key_count, rk_ask_heard *answered);
+
 /* --- queues_topics.c */
 
 /* What stands between the first '{' and the first '}' after it, or empty. */

@@ -381,14 +381,16 @@ void rk_ask_eval(struct rk_ask *call, enum rk_store_script_id script,
 }
 
 void rk_ask_batch(struct rk_ask *call, const struct rk_slice *keys, uint32_t key_count,
-                  struct rk_slice request, uint32_t reply_size, rk_ask_heard *answered)
+                  struct rk_slice request, uint32_t reply_size,
+                  struct rk_redis_merging merging, rk_ask_heard *answered)
 {
     struct rk_redis_eval eval = {.script = &call->store->scripts[RK_SCRIPT_BATCH],
                                  .keys = keys,
                                  .key_count = key_count,
                                  .args = &request,
                                  .arg_count = 1,
-                                 .batch_reply_size = reply_size};
+                                 .batch_reply_size = reply_size,
+                                 .merging = merging};
     if (!ask_begin(call, answered, &eval.ask)) return;
     call->store->stats.scripts++;
     sent(call, rk_redis_eval(call->store->redis, &eval));

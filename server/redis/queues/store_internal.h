@@ -254,7 +254,8 @@ void rk_ask_eval(struct rk_ask *call, enum rk_store_script_id script,
 /* The same for one request of RK_SCRIPT_BATCH, whose response has at most reply_size bytes.
  */
 void rk_ask_batch(struct rk_ask *call, const struct rk_slice *keys, uint32_t key_count,
-                  struct rk_slice request, uint32_t reply_size, rk_ask_heard *answered);
+                  struct rk_slice request, uint32_t reply_size,
+                  struct rk_redis_merging merging, rk_ask_heard *answered);
 void rk_ask_command(struct rk_ask *call, const struct rk_slice *args, uint32_t arg_count,
                     rk_ask_heard *answered);
 

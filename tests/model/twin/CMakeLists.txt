@@ -2,7 +2,7 @@
 find_program(REDIS_SERVER redis-server)
 if(REDIS_SERVER)
     # Not in a library: it takes the place of a weak function of the bench.
-    add_library(rk_redis_twin OBJECT twin.c twin_outbox.c twin_sets.c)
+    add_library(rk_redis_twin OBJECT twin.c twin_burst.c twin_outbox.c twin_sets.c)
     rk_test_code(rk_redis_twin)
     target_link_libraries(rk_redis_twin PRIVATE rk_flags PUBLIC rk_store rk_state_bench)
     foreach(name queues queue_rules jobs delivery_options)

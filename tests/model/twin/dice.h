@@ -6,7 +6,7 @@
 
 #include "base/random.h"
 
-enum { IDS_MAX = 256, BATCH = 4 };
+enum { IDS_MAX = 256, BATCH = 4, BURST_MAX = 8 };
 
 static const char *const topics[] = {"a",      "b:{x}",      "c{x}",      "x",
                                      "a/dead", "b:{x}/dead", "c{x}/dead", "none"};
@@ -27,7 +27,8 @@ enum {
 struct dice {
     unsigned features;
     uint64_t routes_version;
-    uint64_t unanswered; /* the seq of a request that will be retried, or 0 */
+    uint64_t unanswered;   /* the seq of a request that will be retried, or 0 */
+    struct rk_slice topic; /* of most requests of a burst; empty outside one */
     struct bench *bench;
     struct rk_random random;
     char ids[IDS_MAX][RK_DELIVERY_ID_SIZE]; /* of messages and deliveries, oldest go */
@@ -47,6 +48,7 @@ static inline bool once_in(struct dice *dice, uint64_t times)
 
 static inline struct rk_slice any_topic(struct dice *dice)
 {
+    if (dice->topic.size != 0 && !once_in(dice, 8)) return dice->topic;
     if ((dice->features & SETS) != 0 && !once_in(dice, 3)) return text_slice(topics[1]);
     return text_slice(topics[once_in(dice, 4) ? pick(dice, 8) : pick(dice, 4)]);
 }

@@ -3,6 +3,7 @@
  * elsewhere.
  */
 #include "dice.h"
+#include "twin.h"
 
 #include "api/contracts/outbox.h"
 #include "api/table.h"
@@ -139,7 +140,8 @@ static void do_publish(struct dice *dice)
     }
     call(dice, &request);
     if (once_in(dice, 10)) /* the same again */
-        (void)bench_call_as(dice->bench, &request, dice->bench->seq, dice->bench->seq);
+        (void)bench_call_as(dice->bench, &request, dice->bench->seq,
+                            dice->unanswered != 0 ? dice->unanswered : dice->bench->seq);
 }
 
 static void do_settle(struct dice *dice);
@@ -175,7 +177,13 @@ static void do_consume(struct dice *dice)
     request.details = once_in(dice, 2);
     if ((dice->features & DEBOUNCE) != 0) request.report_failures = once_in(dice, 2);
     call(dice, &request);
-    if (dice->bench->reply.message_count != 0 && once_in(dice, 3))
+    while (twin_is_in_burst() && dice->bench->seq < dice->unanswered + BURST_MAX &&
+           !once_in(dice, 3)) {
+        bench_pass(dice->bench, 0);
+        request.max = RK_HAS(&request, MAX) ? 1 + pick(dice, BATCH) : 0;
+        call(dice, &request);
+    }
+    if (!twin_is_in_burst() && dice->bench->reply.message_count != 0 && once_in(dice, 3))
         retry_later(dice, &request);
 }
 
@@ -189,12 +197,15 @@ static void do_settle(struct dice *dice)
     struct rk_message_in follow_ups[2];
     struct rk_header headers[2];
     struct rk_request request;
-    rk_request_init(&request, ops[pick(dice, 8)]);
-    if ((dice->features & DEBOUNCE) != 0 && once_in(dice, 3))
+    rk_request_init(&request, ops[pick(dice, twin_is_in_burst() ? 3 : 8)]);
+    /* An ack with follow-ups may need a second script, so others could overtake it. */
+    bool must_publish = twin_is_in_burst() && dice->unanswered % 2 == 0;
+    if (must_publish) rk_request_init(&request, RK_OP_QUEUE_ACK);
+    if ((dice->features & DEBOUNCE) != 0 && !must_publish && once_in(dice, 3))
         rk_request_init(&request, once_in(dice, 3) ? RK_OP_WAKE : RK_OP_QUEUE_WAIT_FOR);
     /* The lines of one call are of one topic: those of several are several calls on Redis.
      */
-    request.is_bulk = once_in(dice, 3);
+    request.is_bulk = !must_publish && once_in(dice, 3);
     if (request.op == RK_OP_QUEUE_RETURN || request.op == RK_OP_WAKE)
         request.is_bulk = true;
     if (request.op == RK_OP_QUEUE_WAIT_FOR) {
@@ -241,7 +252,7 @@ static void do_settle(struct dice *dice)
     if (request.op == RK_OP_QUEUE_ACK && !request.is_bulk &&
         (dice->features & RELAY) != 0) {
         request.messages = follow_ups;
-        request.message_count = (uint32_t)pick(dice, 3);
+        request.message_count = twin_is_in_burst() ? must_publish : (uint32_t)pick(dice, 3);
         for (uint32_t i = 0; i < request.message_count; i++) {
             any_message(dice, &follow_ups[i], &headers[i]);
             follow_ups[i].topic = any_topic(dice);
@@ -488,6 +499,23 @@ static void limit_tenants(struct dice *dice, struct rk_slice topic)
     (void)bench_call(dice->bench, &request);
 }
 
+/* Requests of one kind, of which the store merges some. */
+static void do_burst(struct dice *dice)
+{
+    static void (*const kinds[])(struct dice *) = {do_publish, do_consume, do_settle};
+    void (*const request)(struct dice *) = kinds[pick(dice, 3)];
+    dice->topic = any_topic(dice);
+    dice->unanswered = dice->bench->seq + 1;
+    twin_burst_begin(dice->bench);
+    for (uint64_t left = 2 + pick(dice, BURST_MAX - 1); left > 0; left--) {
+        request(dice);
+        bench_pass(dice->bench, 0);
+    }
+    twin_burst_end(dice->bench);
+    dice->topic = RK_SLICE_EMPTY;
+    dice->unanswered = 0;
+}
+
 static void run(uint64_t seed)
 {
     struct dice *dice = calloc(1, sizeof(*dice));
@@ -515,6 +543,7 @@ static void run(uint64_t seed)
         uint64_t what = pick(dice, (dice->features & RELAY) != 0 ? 112 : 100);
         if ((dice->features & SETS) != 0 && once_in(dice, 4)) do_set(dice);
         if ((dice->features & CONTROLS) != 0 && once_in(dice, 4)) do_control(dice);
+        if (getenv("RUKUN_TWIN_FAILS") == NULL && once_in(dice, 12)) do_burst(dice);
         if (what >= 102) {
             do_relay(dice);
         } else if (what >= 100) {

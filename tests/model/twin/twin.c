@@ -87,7 +87,12 @@ static void run_until(const bool *is_done)
 {
     (void)alarm(WAIT_S);
     while (!*is_done)
-        RK_ASSERT(event_base_loop(twin->base, EVLOOP_ONCE) == 0);
+        twin_run_once();
+}
+
+void twin_run_once(void)
+{
+    RK_ASSERT(event_base_loop(twin->base, EVLOOP_ONCE) == 0);
 }
 
 static void on_redis_log(void *context, enum rk_redis_level level, const char *text)
@@ -163,8 +168,11 @@ static void on_reply(void *context, uint64_t number, const struct rk_reply *repl
 {
     struct rk_buf buf;
     (void)context;
-    (void)number;
     rk_alloc_fail(-1, 0);
+    if (twin_is_in_burst()) {
+        twin_burst_receive(number, reply);
+        return;
+    }
     rk_buf_init(&buf);
     rk_reply_encode(&buf, reply);
     struct rk_slice copy = rk_arena_copy(&twin->arena, rk_buf_slice(&buf));
@@ -199,7 +207,7 @@ static uint32_t on_common_format(void *context)
     return rk_machine_can_serve(bench->machine) ? RK_STORE_FORMAT : 0;
 }
 
-static void set_time(const struct bench *bench)
+void twin_set_time(const struct bench *bench)
 {
     char text[24];
     (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)bench->now);
@@ -217,7 +225,7 @@ static void twin_open(struct bench *bench)
     twin_sets_reset();
     twin->number_count = 0;
     twin->history = 0;
-    set_time(bench);
+    twin_set_time(bench);
     struct rk_store_options options = {
         .struct_size = sizeof(options),
         .base = twin->base,
@@ -259,13 +267,13 @@ static void run_store(void)
     for (;;) {
         rk_store_stats(twin->store, &stats);
         if (stats.open == 0) return;
-        RK_ASSERT(event_base_loop(twin->base, EVLOOP_ONCE) == 0);
+        twin_run_once();
     }
 }
 
 void twin_sweep(struct bench *bench)
 {
-    set_time(bench);
+    twin_set_time(bench);
     run_store();
     rk_buf_reset(&twin->store->queues->sweep_after);
     do {
@@ -648,25 +656,10 @@ static bool has_ended_idle(const struct rk_request *request,
     return twin->integer == 1;
 }
 
-static void twin_call(struct bench *bench, const struct rk_request *request, uint64_t seq,
-                      uint64_t first_unanswered, const struct rk_reply *reply)
+/* Compares twin->reply with the machine's response. */
+static void check(struct bench *bench, const struct rk_request *request,
+                  const struct rk_reply *reply)
 {
-    if (bench->is_broken || request->op < RK_OP_QUEUE_PUBLISH) return;
-    struct rk_request across = *request;
-    rk_arena_reset(&twin->arena);
-    request_across(bench, &across);
-    twin_outbox_request(&across);
-    if (request->ids.count != 0 && across.ids.count == 0) return;
-    across.client = RK_SLICE_LITERAL("c");
-    across.seq = seq;
-    across.first_unanswered = first_unanswered;
-    set_time(bench);
-    ask_store(&across);
-    /* Time went by without a sweep: what became dead letters meanwhile is listed after the
-     * first look at it. */
-    if (request->op == RK_OP_QUEUE_LIST) ask_store(&across);
-    if (has_ended_idle(request, reply)) return;
-    if (request->op == RK_OP_QUEUE_STATS) ask_store_of_all(&across);
     for (uint32_t i = 0;
          has_message_ids(reply) && i < reply->ids.count && i < twin->reply.ids.count; i++)
         twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
@@ -691,6 +684,42 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     forgive_rush(&expected, &twin->reply);
     forgive_peek(&expected, &twin->reply);
     compare(&expected, &twin->reply);
+}
+
+void twin_check(struct bench *bench, const struct rk_reply *expected,
+                const struct rk_reply *seen)
+{
+    twin->has_reply = true;
+    run_store();
+    twin->reply = *seen;
+    check(bench, &(struct rk_request){.op = expected->op}, expected);
+}
+
+static void twin_call(struct bench *bench, const struct rk_request *request, uint64_t seq,
+                      uint64_t first_unanswered, const struct rk_reply *reply)
+{
+    if (bench->is_broken || request->op < RK_OP_QUEUE_PUBLISH) return;
+    struct rk_request across = *request;
+    rk_arena_reset(&twin->arena);
+    request_across(bench, &across);
+    twin_outbox_request(&across);
+    if (request->ids.count != 0 && across.ids.count == 0) return;
+    across.client = RK_SLICE_LITERAL("c");
+    across.seq = seq;
+    across.first_unanswered = first_unanswered;
+    if (twin_is_in_burst()) {
+        twin_burst_expect(++twin->calls, reply);
+        rk_store_call(twin->store, twin->calls, &across);
+        return;
+    }
+    twin_set_time(bench);
+    ask_store(&across);
+    /* Time went by without a sweep: what became dead letters meanwhile is listed after the
+     * first look at it. */
+    if (request->op == RK_OP_QUEUE_LIST) ask_store(&across);
+    if (has_ended_idle(request, reply)) return;
+    if (request->op == RK_OP_QUEUE_STATS) ask_store_of_all(&across);
+    check(bench, request, reply);
 }
 
 const struct bench_twin *bench_twin(void)

@@ -21,6 +21,23 @@ void twin_remember(const char *topic, uint64_t number);
 /* Makes the store read and raise the format with its next request. */
 void twin_reconnect(void);
 
+/* Gives Redis the time of the machine. */
+void twin_set_time(const struct bench *bench);
+/* Runs the event loop once. */
+void twin_run_once(void);
+/* Compares the store's response to a write with that of the machine. */
+void twin_check(struct bench *bench, const struct rk_reply *expected,
+                const struct rk_reply *seen);
+
+/* The writes between these two calls reach Redis together, so the store merges those that
+ * it can. They may name only IDs from before, and no time may pass. */
+void twin_burst_begin(const struct bench *bench);
+void twin_burst_end(struct bench *bench);
+bool twin_is_in_burst(void);
+/* The responses of the machine and of the store to the call with that number. */
+void twin_burst_expect(uint64_t number, const struct rk_reply *reply);
+void twin_burst_receive(uint64_t number, const struct rk_reply *reply);
+
 void twin_outbox_reset(void);
 /* Replaces the machine's seq in a request with that of the store. */
 void twin_outbox_request(struct rk_request *request);

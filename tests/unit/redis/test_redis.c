@@ -407,6 +407,93 @@ static void test_batches(void **state)
     world_fini(&world);
 }
 
+/* Each call has sent one digit, which is its reply. */
+static void answer_members(struct fake_link *link, const char *text)
+{
+    const char *arguments = strstr(text, " k ") + 3;
+    note_seen(link->fake->context, arguments);
+    fake_write(link, "*7\r\n");
+    for (const char *at = arguments; *at != '\0'; at++)
+        if (*at >= '0' && *at <= '9')
+            fake_write(link, (char[]){'+', *at, '\r', '\n', '\0'});
+}
+
+static void test_merged_calls(void **state)
+{
+    static struct world world;
+    static struct rk_redis_script script = {.name = "s", .text = "return 1", .size = 8};
+    /* A head, an item, a tail, a shared head and a member. Call 4 must not overtake 1, and
+     * call 6 does not merge. */
+    static const char *const arguments[] = {"0aTP0", "1bTC1", "2cTP2", "3dUP3",
+                                            "4eTP4", "5fTC5", "6gT"};
+    static const uint64_t lines[] = {1, 2, 3, 4, 2, 1, 5};
+    (void)state;
+    world_init(&world, "redis", "", answer_members);
+    rk_redis_script_init(&script);
+    for (size_t i = 0; i < 7; i++) {
+        struct end *end = &world.ends[world.end_count++];
+        struct rk_slice key = RK_SLICE_LITERAL("k");
+        struct rk_slice argument = rk_slice_of_string(arguments[i]);
+        end->world = &world;
+        struct rk_redis_eval eval = {.script = &script,
+                                     .keys = &key,
+                                     .key_count = 1,
+                                     .args = &argument,
+                                     .arg_count = 1,
+                                     .batch_reply_size = 10,
+                                     .merging = {1, 2, 3, 4, lines[i]},
+                                     .ask = {.done = on_done, .context = end}};
+        if (i == 6) eval.merging = (struct rk_redis_merging){.line = lines[i]};
+        assert_int_not_equal(rk_redis_eval(world.redis, &eval), 0);
+    }
+    finish(&world);
+    assert_string_equal(world.seen, "PacT02 CbfT15 3dU 4eT 6gT\n");
+    for (size_t i = 0; i < 7; i++)
+        assert_int_equal(world.ends[i].text[0], arguments[i][0]);
+    world_fini(&world);
+}
+
+static void answer_shared(struct fake_link *link, const char *text)
+{
+    (void)text;
+    fake_write(link, "*8\r\n:1\r\n+own\r\n:2\r\n:1\r\n"
+                     ":1\r\n*4\r\n+H\r\n+a\r\n+b\r\n+c\r\n:2\r\n*3\r\n+I\r\n+J\r\n+d\r\n");
+}
+
+static void on_shared(void *context, const struct rk_redis_result *result)
+{
+    struct end *end = context;
+    for (size_t i = 0; i < result->reply->elements; i++)
+        note_seen(end->world, result->reply->element[i]->str);
+    note_seen(end->world, "|");
+    on_done(context, result);
+}
+
+static void test_shared_replies(void **state)
+{
+    static struct world world;
+    static struct rk_redis_script script = {.name = "s", .text = "return 1", .size = 8};
+    (void)state;
+    world_init(&world, "redis", "", answer_shared);
+    rk_redis_script_init(&script);
+    for (size_t i = 0; i < 4; i++) {
+        struct end *end = &world.ends[world.end_count++];
+        struct rk_slice key = RK_SLICE_LITERAL("k");
+        end->world = &world;
+        struct rk_redis_eval eval = {.script = &script,
+                                     .keys = &key,
+                                     .key_count = 1,
+                                     .args = &key,
+                                     .arg_count = 1,
+                                     .batch_reply_size = 10,
+                                     .ask = {.done = on_shared, .context = end}};
+        assert_int_not_equal(rk_redis_eval(world.redis, &eval), 0);
+    }
+    finish(&world);
+    assert_string_equal(world.seen, "H\na\n|\n|\nH\nb\nc\n|\nI\nJ\nd\n|\n");
+    world_fini(&world);
+}
+
 static void answer_waits(struct fake_link *link, const char *text)
 {
     struct world *world = link->fake->context;
@@ -455,12 +542,13 @@ static void test_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_in_pieces),    cmocka_unit_test(test_garbage),
-        cmocka_unit_test(test_errors),       cmocka_unit_test(test_lost),
-        cmocka_unit_test(test_order),        cmocka_unit_test(test_late),
-        cmocka_unit_test(test_nobody_there), cmocka_unit_test(test_forgotten),
-        cmocka_unit_test(test_bounds),       cmocka_unit_test(test_scripts),
-        cmocka_unit_test(test_batches),      cmocka_unit_test(test_waits),
+        cmocka_unit_test(test_in_pieces),      cmocka_unit_test(test_garbage),
+        cmocka_unit_test(test_errors),         cmocka_unit_test(test_lost),
+        cmocka_unit_test(test_order),          cmocka_unit_test(test_late),
+        cmocka_unit_test(test_nobody_there),   cmocka_unit_test(test_forgotten),
+        cmocka_unit_test(test_bounds),         cmocka_unit_test(test_scripts),
+        cmocka_unit_test(test_batches),        cmocka_unit_test(test_merged_calls),
+        cmocka_unit_test(test_shared_replies), cmocka_unit_test(test_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

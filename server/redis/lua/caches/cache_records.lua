@@ -49,7 +49,7 @@ end
 
 local function remember(record)
     if records then
-        record_store(request, records, record)
+        record_store(request, records, record_value(request, record))
     elseif request then
         tables().set(KEYS[1], 'request', request_name, record, request[RK_ARG_KEEP_MS])
     end

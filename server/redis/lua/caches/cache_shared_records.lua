@@ -29,5 +29,5 @@ end
 local function remember_in_place(record)
     if not is_shared then return remember(record) end
     call('DEL', KEYS[#KEYS - 1]) -- a full Redis checks only the first write
-    record_store(shared_request, shared_records, record)
+    record_store(shared_request, shared_records, record_value(shared_request, record))
 end

@@ -94,11 +94,18 @@ local function deliveries_add(response, base, s, ids, bytes_max, flags)
     return count, orders, states
 end
 
-local function hand_out(a, last, base, ids, until_ms)
-    local until_text, timers, flights = text(until_ms), nil, nil
-    local flight = 'attempt=1 until=' .. until_text .. ' consumer=' .. a[RK_CONSUME_CONSUMER]
-    for i = 1, #ids do
-        timers, flights = with_pair(timers, until_text, ids[i]), with_pair(flights, ids[i], flight)
+local function hand_out(a, last, base, ids, until_ms, members)
+    local until_text, timers, flights, done = text(until_ms), {'', ''}, {'', ''}, 0
+    local start = 'attempt=1 until=' .. until_text .. ' consumer='
+    for at = members and members.from or 0, members and members.to or 0, RK_MEMBER_END do
+        local flight = start .. a[members and at + RK_MEMBER_CONSUMER or RK_CONSUME_CONSUMER]
+        local to = members and done + a[at + RK_MEMBER_MAX] or #ids
+        if to > #ids then to = #ids end
+        for i = done + 1, to do
+            timers[2 * i - 1], timers[2 * i] = until_text, ids[i]
+            flights[2 * i - 1], flights[2 * i] = ids[i], flight
+        end
+        done = to
     end
     call('ZADD', base .. ':due', unpack(timers))
     call('HSET', a[last + RK_KEYS_FLIGHT], unpack(flights))
@@ -114,7 +121,7 @@ local function delivery_announce(a, base, waiters, until_ms, is_last)
     if is_urgent and until_ms < due_at then notify(a[RK_ARG_CHANNEL], base) end
 end
 
-return function(a, last, base, s, waiters, is_waited)
+return function(a, last, base, s, waiters, is_waited, members)
     local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
     local visibility_ms = tonumber(a[RK_CONSUME_VISIBILITY_MS]) or s[RK_SUMMARY_VISIBILITY_MS]
     if s[RK_SUMMARY_IS_PAUSED] == 1 or visibility_ms == 0 or a[RK_ARG_GRACE_MS] ~= '' or
@@ -123,7 +130,10 @@ return function(a, last, base, s, waiters, is_waited)
         not RK_ONLY(a, 0, 'CONSUME', 'MAX VISIBILITY_MS BYTES CONSUMER AWAIT_MS FLAGS NODE') then
         return nil
     end
-    local poppable, wanted = s[RK_SUMMARY_POPPABLE], a[RK_CONSUME_MAX] + 0
+    local poppable, wanted = s[RK_SUMMARY_POPPABLE], members and 0 or a[RK_CONSUME_MAX] + 0
+    if members then
+        for at = members.from, members.to, RK_MEMBER_END do wanted = wanted + a[at + RK_MEMBER_MAX] end
+    end
     if poppable < wanted then wanted = poppable end
     if wanted == 0 then
         local await_ms, due_at = a[RK_CONSUME_AWAIT_MS], first_timer(base)
@@ -145,7 +155,7 @@ return function(a, last, base, s, waiters, is_waited)
     local response, until_ms = {RK_OK, now_us, 0, 0, -1, 0}, now + visibility_ms
     local count, orders, states = deliveries_add(response, base, s, ids, a[RK_CONSUME_BYTES] + 0,
         flags)
-    if not count then
+    if not count or members and count < wanted then -- each member has its own limit of bytes
         if wanted == 1 then call('LPUSH', lists[1], ids[1]) end
         return nil
     end
@@ -158,7 +168,7 @@ return function(a, last, base, s, waiters, is_waited)
         end
     end
     if waiters then delivery_announce(a, base, waiters, until_ms, count == poppable) end
-    hand_out(a, last, base, ids, until_ms)
+    hand_out(a, last, base, ids, until_ms, members)
     if is_waited == '2' then ended_announce(a, 'pending', ids) end
     if orders then call('ZADD', base .. ':order', unpack(orders)) end
     if states then

@@ -6,13 +6,14 @@
 --- @include "lib/queue_base.lua"
 local SUMMARY = '<dddddddddddddddBBBBBBc0Bc0'
 
--- nil if the topic has no fast path for the request. Only publishes have one if it keeps jobs.
+-- nil if the topic has no fast path for the request, and then true if its features are the reason.
+-- Only publishes have one if it keeps jobs.
 local function summary_make(a, base)
     local info = base .. ':info'
     local extended, keep, jobs, deliveries_max =
         unpack(call('HMGET', info, 'extended', 'keep_ms', 'jobs', 'deliveries_max'))
     local has_jobs = (keep or '0') ~= '0' or (jobs or '0') ~= '0'
-    if extended or (has_jobs and a[RK_ARG_OP] ~= 'publish') then return nil end
+    if extended or (has_jobs and a[RK_ARG_OP] ~= 'publish') then return nil, true end
     local s = call('HMGET', info, 'last', 'order', 'count', 'bytes', 'poppable', 'published',
         'delivered', 'acked', 'number', 'ttl_ms', 'messages_max', 'bytes_max', 'visibility_ms',
         'dedup_ms', 'paused', 'history', 'levels')

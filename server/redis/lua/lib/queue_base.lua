@@ -38,13 +38,13 @@ local function is_soon(at) return at < now + 11000 end
 local function header_read(value)
     local kind = value:byte()
     if not kind or kind < 128 then return nil end
-    local number, order, cost, size, at = struct.unpack('<ddHH', value, 2)
-    local expires_at, lead = 0, 0
-    if kind % 32 >= 16 then expires_at, at = struct.unpack('<d', value, at) end
+    local expires_at, lead, number, order, cost, size, at = 0, 0
     if kind >= 192 then
-        number, order, lead = struct.unpack('<I6I6I4', value, 2)
-    elseif kind >= 160 then
-        lead, at = struct.unpack('<I5', value, at)
+        number, order, lead, cost, size, at = struct.unpack('<I6I6I4HH', value, 2)
+    else
+        number, order, cost, size, at = struct.unpack('<ddHH', value, 2)
     end
+    if kind % 32 >= 16 then expires_at, at = struct.unpack('<d', value, at) end
+    if kind >= 160 and kind < 192 then lead, at = struct.unpack('<I5', value, at) end
     return at, number, order, cost, size, kind % 16, expires_at, lead
 end

@@ -6,7 +6,7 @@ local CRC = {
     0x7198540d, 0x82f63b78, 0x92a8fc17, 0xa24bb5a6, 0xb21572c9, 0xc38d26c4, 0xd3d3e1ab,
     0xe330a81a, 0xf36e6f75,
 }
-local bxor, bnot, rshift = bit.bxor, bit.bnot, bit.rshift
+local bxor = bit.bxor
 -- Reused by every id_format, and large enough never to grow.
 local id_bytes = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 local digits = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
@@ -28,29 +28,36 @@ local function id_format(head, head_crc, bits, bit_count, topic_number, number)
     end
     count = count + 1
     bytes[count] = high
-    local crc = bnot(head_crc)
+    -- Arithmetic is faster than a call of the bit library, whose results are signed.
+    local crc = 0xffffffff - head_crc
     for i = 1, count do
-        crc = bxor(crc, bytes[i])
-        crc = bxor(CRC[crc % 16], rshift(crc, 4))
-        crc = bxor(CRC[crc % 16], rshift(crc, 4))
+        crc = bxor(crc, bytes[i]) % 2 ^ 32
+        local nibble = crc % 16
+        crc = bxor(CRC[nibble], (crc - nibble) / 16) % 2 ^ 32
+        nibble = crc % 16
+        crc = bxor(CRC[nibble], (crc - nibble) / 16)
     end
-    crc = bnot(crc)
-    for i = 1, 3 do bytes[count + i] = rshift(crc, 8 * (i - 1)) % 256 end
+    crc = -1 - crc
+    for i = count + 1, count + 3 do
+        bytes[i] = crc % 256
+        crc = (crc - bytes[i]) / 256
+    end
 
-    -- Base 32: a to z, then 2 to 7.
-    local size = 0
-    for i = 1, count + 3 do
-        bits, bit_count = bits % 16 * 256 + bytes[i], bit_count + 8
-        repeat
-            bit_count, size = bit_count - 5, size + 1
-            local digit = rshift(bits, bit_count) % 32
-            digits[size] = digit + (digit < 26 and 97 or 24)
-        until bit_count < 5
-    end
-    if bit_count > 0 then
-        local digit = bit.lshift(bits, 5 - bit_count) % 32
-        size = size + 1
-        digits[size] = digit + (digit < 26 and 97 or 24)
+    -- Base 32: a to z, then 2 to 7. A double holds eight digits at a time.
+    local size, last = 0, count + 3
+    for i = 1, last do
+        bits, bit_count = bits * 256 + bytes[i], bit_count + 8
+        if bit_count >= 40 or i == last then
+            local spare = i == last and bit_count % -5 or bit_count % 5 -- negative: padding
+            local scale, from = 2 ^ spare, size + 1
+            local rest = bits % scale
+            local value = (bits - rest) / scale
+            size, bits, bit_count = size + (bit_count - spare) / 5, rest, spare
+            for at = size, from, -1 do
+                local digit = value % 32
+                digits[at], value = digit + (digit < 26 and 97 or 24), (value - digit) / 32
+            end
+        end
     end
     return head .. string.char(unpack(digits, 1, size))
 end

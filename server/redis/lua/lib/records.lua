@@ -140,17 +140,20 @@ local function record_put(a, found, packed, is_renewed)
     return true
 end
 
--- Deletes the records that the client no longer needs, and stores the response if there is one.
--- short: what to store in its place. The script must have made its first write.
-local function record_store(a, found, response, short)
+-- short: what to store in place of the response.
+local function record_value(a, response, short)
+    local value = short and cmsgpack.pack({RK_EUNKNOWN, 0, 0}, a[RK_ARG_OP], short) or
+        cmsgpack.pack(response, a[RK_ARG_OP])
+    local fingerprint = tonumber(a[RK_ARG_FINGERPRINT] or '')
+    if not fingerprint then return value end
+    return value .. (short and cmsgpack.pack(fingerprint) or cmsgpack.pack(nil, fingerprint))
+end
+
+-- Deletes the records that the client no longer needs, and stores the result of record_value if
+-- there is one. The script must have made its first write.
+local function record_store(a, found, value)
     local key, kept, live, item = found.key, found.kept, found.live, found.item
     local seq, first = a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED] + 0
-    local value = short and cmsgpack.pack({RK_EUNKNOWN, 0, 0}, a[RK_ARG_OP], short) or
-        response and cmsgpack.pack(response, a[RK_ARG_OP])
-    local fingerprint = value and tonumber(a[RK_ARG_FINGERPRINT] or '')
-    if fingerprint then
-        value = value .. (short and cmsgpack.pack(fingerprint) or cmsgpack.pack(nil, fingerprint))
-    end
     if kept and kept > first then first = kept end -- a request may arrive late
     if not live and first > kept then records_delete(key, kept, first, a.has_fractions) end
     if found.evicted and first > found.evicted then call('HDEL', key, 'evicted') end

@@ -72,6 +72,7 @@ local needs_listing = false
 local opened = {}
 local outboxes, fairness, controls, letters, tasks, jobsets, markers -- these build the modules of later parts
 local deferred -- what has to be written once, before the topics are saved
+local is_continued -- more members of a merged request follow, so `finish` has to wait
 
 -- --- topics
 
@@ -228,6 +229,7 @@ local function defer(write)
 end
 
 local function finish(answer)
+    if is_continued then return answer end
     for i = 1, deferred and #deferred or 0 do deferred[i]() end
     for _, topic in pairs(opened) do
         if next(topic.changed) or topic.wakes or topic.unsaved or topic.is_summary_stale then

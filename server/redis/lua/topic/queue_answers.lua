@@ -89,6 +89,6 @@ local function forget(answer)
 end
 
 local function remember(answer, short)
-    if records then record_store(ARGV, records, answer, short) end
+    if records then record_store(ARGV, records, record_value(ARGV, answer, short)) end
     return answer
 end
