@@ -14,6 +14,8 @@ from typing import Any
 Row = dict[str, Any]
 
 BEGIN, END = "<!-- begin: ./dev bench rivals -->", "<!-- end: ./dev bench rivals -->"
+SLOW_MARKERS = ("<!-- begin: ./dev bench rivals --sync-ms 3 -->",
+                "<!-- end: ./dev bench rivals --sync-ms 3 -->")
 REFERENCE, SECURE = "Rukun, 3 nodes", "Rukun, 3 nodes, TLS and tokens"
 SINGLE_REDIS = ("Redis, 1 server", "Redis, no persistence")
 # The workloads and systems of the README's table, with the names that it gives them.
@@ -21,7 +23,8 @@ HEADLINE_WORKLOADS = {"Locks": "Lock: acquire and release",
                       "Queues": "Queue: publish, consume and ack", "Caches": "Cache: 90% reads"}
 HEADLINE_RIVALS = {
     "etcd, 3 nodes": "etcd", "ZooKeeper, 3 nodes": "ZooKeeper", "RabbitMQ, 3 nodes": "RabbitMQ",
-    "NATS JetStream, 3 nodes": "NATS JetStream", "memcached": "memcached",
+    "NATS JetStream, 3 nodes": "NATS without syncs",
+    "NATS JetStream, 3 nodes, synced": "NATS with syncs", "memcached": "memcached",
     "Redis, 2 replicas, WAIT": "replicated Redis", **dict.fromkeys(SINGLE_REDIS, "one Redis")}
 
 # The chart has no background. These colors have enough contrast on both white and black.
@@ -75,7 +78,11 @@ def table(results: dict[str, Any]) -> str:
                   for key in ("p50_ms", "p99_ms", "cpu_us")),
                 ratio(reference, row), ratio(row, redis) if row["kind"] == "rukun" else ""]
             lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join([*lines, "", textwrap.fill(results["caption"], 100, break_on_hyphens=False)])
+    return "\n".join([*lines, "", caption(results)])
+
+
+def caption(results: dict[str, Any]) -> str:
+    return textwrap.fill(results["caption"], 100, break_on_hyphens=False)
 
 
 def rounded(value: float) -> str:
@@ -143,9 +150,10 @@ def chart(results: dict[str, Any]) -> str:
         "<title>Throughput of Rukun and other systems</title>", *parts, "</svg>\n"])
 
 
-def replace_table(page: str, new_table: str) -> str:
-    before, _, rest = page.partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not end:
-        raise ValueError(f"the page must contain {BEGIN} followed by {END}")
-    return f"{before}{BEGIN}\n\n{new_table}\n\n{END}{after}"
+def replace_table(page: str, new_table: str, markers: tuple[str, str] = (BEGIN, END)) -> str:
+    begin, end = markers
+    before, _, rest = page.partition(begin)
+    _, found, after = rest.partition(end)
+    if not found:
+        raise ValueError(f"the page must contain {begin} followed by {end}")
+    return f"{before}{begin}\n\n{new_table}\n\n{end}{after}"

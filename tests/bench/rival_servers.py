@@ -1,11 +1,12 @@
 """Starts the systems that `./dev bench rivals` compares Rukun with.
 
-They are Debian's packages, with the settings that come closest to Rukun's guarantees. Each listens
-on loopback only and keeps its files in the directory that it is given. A cluster returns only its
-leader's port. That saves its clients a hop, which Rukun's clients save too.
+They are the first ones on the PATH, with the settings that come closest to Rukun's guarantees. Each
+listens on loopback only and keeps its files in the directory that it is given. A cluster returns
+only its leader's port. That saves its clients a hop, which Rukun's clients save too.
 """
 
 import dataclasses
+import functools
 import json
 import os
 import pathlib
@@ -24,7 +25,10 @@ from harness.rukun_cluster import BUILD, free_ports, wait_until
 
 ZOOKEEPER = pathlib.Path("/usr/share/java/zookeeper.jar")
 AOF_ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")
-RABBITMQ_BIN = pathlib.Path("/usr/lib/rabbitmq/bin")
+# Debian's rabbitmq-server on the PATH is a wrapper that switches to another user.
+_RABBITMQ = pathlib.Path(shutil.which("rabbitmq-server") or "/").resolve()
+RABBITMQ_BIN = (_RABBITMQ.parent if _RABBITMQ.with_name("rabbitmq-env").exists()
+                else pathlib.Path("/usr/lib/rabbitmq/bin"))
 Start = Callable[[pathlib.Path], tuple[list[subprocess.Popen], list[int]]]
 
 _spawned: dict[pathlib.Path, list[subprocess.Popen]] = {}
@@ -199,18 +203,21 @@ def jetstream(port: int, subject: str, request: dict[str, object]) -> str:
     return answer.decode(errors="replace")
 
 
-def nats(folder: pathlib.Path) -> tuple[list[subprocess.Popen], list[int]]:
-    ports = free_ports(6)
-    routes = ", ".join(f"nats://127.0.0.1:{port}" for port in ports[3:])
+def nats(folder: pathlib.Path, size: int = 3,
+         syncs: bool = False) -> tuple[list[subprocess.Popen], list[int]]:
+    """Has the stream S for the subjects q.*, and its consumer C. `syncs` needs NATS 2.10."""
+    ports = free_ports(2 * size)
+    routes = ", ".join(f"nats://127.0.0.1:{port}" for port in ports[size:])
     servers = []
     folder.mkdir(parents=True)
-    for i in range(3):
+    for i in range(size):
+        cluster = f"cluster {{ name: c, listen: 127.0.0.1:{ports[size + i]}, routes: [{routes}] }}"
         (folder / f"n{i}.conf").write_text(
             f"server_name: n{i}\nlisten: 127.0.0.1:{ports[i]}\n"
-            f'jetstream {{ store_dir: "{folder}/n{i}", max_mem: 1G, max_file: 10G }}\n'
-            f"cluster {{ name: c, listen: 127.0.0.1:{ports[3 + i]}, routes: [{routes}] }}\n")
+            f'jetstream {{ store_dir: "{folder}/n{i}", max_mem: 1G, max_file: 10G'
+            f'{", sync_interval: always" if syncs else ""} }}\n{cluster if size > 1 else ""}\n')
         servers.append(spawn(folder, f"n{i}", ["nats-server", "-c", folder / f"n{i}.conf"]))
-    for port in ports[:3]:
+    for port in ports[:size]:
         wait_port(port)
 
     def create(subject: str, request: dict[str, object]) -> bool:
@@ -222,13 +229,15 @@ def nats(folder: pathlib.Path) -> tuple[list[subprocess.Popen], list[int]]:
 
     wait_until(lambda: create("STREAM.CREATE.S", {
         "name": "S", "subjects": ["q.*"], "retention": "workqueue", "storage": "file",
-        "num_replicas": 3, "max_msgs": -1, "max_bytes": -1, "max_age": 0, "discard": "old"}),
+        "num_replicas": size, "max_msgs": -1, "max_bytes": -1, "max_age": 0, "discard": "old"}),
         60, "a stream of NATS", 0.5)
     wait_until(lambda: create("CONSUMER.DURABLE.CREATE.S.C", {
         "stream_name": "S", "config": {
             "durable_name": "C", "ack_policy": "explicit", "deliver_policy": "all",
             "max_ack_pending": 20000, "ack_wait": 60_000_000_000, "max_waiting": 2048}}),
         60, "a consumer of NATS", 0.5)
+    if size == 1:
+        return servers, ports[:1]
     leader = wait_until(lambda: re.search(r'"leader":"n(.)"',
                                           jetstream(ports[0], "STREAM.INFO.S", {})))
     return servers, [ports[int(leader[1])]]
@@ -291,6 +300,8 @@ BEANSTALKD = Rival("beanstalkd", "beanstalkd", "beanstalkd", "beanstalkd", beans
 ETCD = Rival("etcd, 3 nodes", "etcd", "etcd-server", "etcd", etcd, warm_up=1)
 ZOOKEEPERS = Rival("ZooKeeper, 3 nodes", "zookeeper", "zookeeper", "java", zookeeper, warm_up=15)
 NATS = Rival("NATS JetStream, 3 nodes", "nats", "nats-server", "nats-server", nats, warm_up=1)
+NATS_SYNCED = Rival("NATS JetStream, 3 nodes, synced", "nats", "nats-server", "nats-server",
+                    functools.partial(nats, syncs=True), warm_up=1)
 RABBITMQ = Rival("RabbitMQ, 3 nodes", "rabbitmq", "rabbitmq-server",
                  str(RABBITMQ_BIN / "rabbitmq-server"), rabbitmq, warm_up=2)
 
