@@ -74,7 +74,7 @@ bool rk_gauge_is_slow(const struct rk_gauge *gauge)
 bool rk_gauge_refresh(struct rk_gauge *gauge)
 {
     uint64_t age_ms = gauge->epoch == 0 ? UINT64_MAX : now_of(gauge) - gauge->began_ms;
-    uint64_t refresh_ms = REFRESH_MS + REST_FACTOR * gauge->took_ms;
+    uint64_t refresh_ms = REFRESH_MS + REST_FACTOR * gauge->usual_ms;
     if (age_ms > refresh_ms && gauge->request_id == 0) rk_gauge_want(gauge);
     return age_ms > refresh_ms + REFRESH_MS;
 }
@@ -99,7 +99,9 @@ static void on_measured(void *context, const struct rk_reply *reply)
                                .waiting_objects = reply->topic_stats->outbox};
         gauge->epoch = gauge->request_epoch;
         gauge->began_ms = gauge->request_ms;
-        gauge->took_ms = now - gauge->request_ms;
+        uint64_t took_ms = now - gauge->request_ms;
+        gauge->usual_ms = took_ms < gauge->took_ms ? took_ms : gauge->took_ms;
+        gauge->took_ms = took_ms;
         gauge->awaited_ms = gauge->is_wanted ? now : 0;
         gauge->rest_ms = gauge->took_ms >= REST_FROM_MS ? now + gauge->took_ms : 0;
         if (gauge == &gauge->quota->gauges[RK_QUOTA_TOPICS])

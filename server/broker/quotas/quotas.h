@@ -45,6 +45,7 @@ struct rk_gauge {
     uint64_t epoch;    /* of `measured`; 0: never measured */
     uint64_t began_ms; /* likewise */
     uint64_t took_ms;
+    uint64_t usual_ms;   /* the shorter of the last two, because one may have met a stall */
     uint64_t request_id; /* of the measurement in flight, or 0 */
     uint64_t request_epoch, request_ms;
     uint64_t awaited_ms; /* since when a result is missing; 0: none is */
