@@ -39,7 +39,7 @@ option(RK_WERROR "Treat compiler warnings as errors" ${is_tried})
 option(RK_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(RK_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined or thread")
 set(RK_MUTANT "" CACHE STRING "Bug to inject for mutation testing; leave empty otherwise")
-option(RK_STRETCH "Let RUKUN_TEST_STRETCH multiply the timeouts of librukun; for tests" OFF)
+option(RK_STRETCH "Let RUKUN_TEST_STRETCH multiply some timeouts; for tests" OFF)
 option(RK_MUTANTS "Build all injectable bugs into the simulator, selectable at run time" OFF)
 
 include(cmake/rukun.cmake)

@@ -6,7 +6,7 @@
 #include "lock/loss_waits.h"
 #include "session/session.h"
 #include "topology/discovery.h"
-#include "util/stretch.h"
+#include "base/stretch.h"
 
 #include <event2/event.h>
 #include <stdio.h>

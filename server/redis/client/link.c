@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/stretch.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -20,7 +21,7 @@ enum {
     DENIED_MAX_US = 15 * SECOND_US,
     FIRST_PAUSE_US = 20000,    /* after the loss of a link that worked */
     STEADY_US = 5 * SECOND_US, /* up for so long: it worked */
-    STUCK_US = SECOND_US,      /* silent for so long, with an answer overdue */
+    STUCK_MS = 1000,           /* silent for so long, with an answer overdue */
     IDLE_US = 10 * SECOND_US,  /* then a PING */
     LISTENER_IDLE_US = SECOND_US / 2,
     LISTENER_TIMEOUT_US = SECOND_US,
@@ -488,7 +489,7 @@ void rk_redis_link_read(struct rk_redis_link *link)
 /* How long silence may last beyond what is overdue: WAIT holds up what comes behind it. */
 static uint64_t stuck_us(const struct rk_redis_link *link)
 {
-    return STUCK_US + (uint64_t)rk_redis_wait_ms(link->redis) * 1000;
+    return (rk_stretched_ms(STUCK_MS) + rk_redis_wait_ms(link->redis)) * 1000;
 }
 
 /* Bytes that the server's kernel has not acknowledged. */

@@ -7,7 +7,7 @@ ELECTION_TIMEOUT_MS = 6000
 #: The gate shares the machine between its steps, so it stretches the timers of conformance tests.
 TIMER_FACTOR = 3
 #: Multiplies the 1 s that an SDK gives a node to connect, to respond to a ping, or to close a
-#: session. A stall therefore makes no SDK reconnect and resend its requests.
+#: session, and the 1 s that a node gives a silent Redis. A stall therefore makes neither reconnect.
 SDK_FACTOR = 5
 STRETCH = "RUKUN_TEST_STRETCH"
 

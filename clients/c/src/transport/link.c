@@ -11,7 +11,7 @@
 
 #include "base/alloc.h"
 #include "net/envelope.h"
-#include "util/stretch.h"
+#include "base/stretch.h"
 
 #define RECONNECT_FIRST_MS  20
 #define RECONNECT_MAX_MS    500

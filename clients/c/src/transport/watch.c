@@ -6,7 +6,7 @@
 #include <event2/bufferevent.h>
 
 #include "net/envelope.h"
-#include "util/stretch.h"
+#include "base/stretch.h"
 
 #define ASK_MS      400  /* of silence, while an answer is due at any moment */
 #define ASK_WAIT_MS 2000 /* while all that is awaited may take long */

@@ -1,5 +1,5 @@
 /* stretch.c - the factor of stretch.h. */
-#include "util/stretch.h"
+#include "base/stretch.h"
 
 #include <stdlib.h>
 
