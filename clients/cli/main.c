@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <locale.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/commit.h"
@@ -251,6 +252,7 @@ static int run(int argc, char **argv)
     if (is_help) cli.is_help = true;
     if (code == EXIT_DONE) code = dispatch(&cli);
     rukun_client_free(cli.client);
+    free(cli.tags.items);
     return code;
 }
 

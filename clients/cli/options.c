@@ -53,29 +53,32 @@ static int take_word(const char **out, const char *words, const char *option, ch
     return refuse(option, words);
 }
 
-/* Splits the value in place. */
-static int refuse_repetition(const struct cli_option_info *option)
-{
-    fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
-            CLI_PAIRS_MAX);
-    return EXIT_USAGE;
-}
-
 static int take_another(struct cli_texts *texts, const struct cli_option_info *option,
                         const char *value)
 {
     if (value[0] == '\0') return refuse(option->name, "a text that is not empty");
-    if (texts->count == CLI_PAIRS_MAX) return refuse_repetition(option);
-    texts->items[texts->count++] = value;
+    const char **items = realloc(texts->items, ((size_t)texts->count + 2) * sizeof(*items));
+    if (items == NULL) {
+        fprintf(rk_stderr(), "rukun: out of memory\n");
+        return EXIT_ERROR;
+    }
+    texts->items = items;
+    items[texts->count++] = value;
+    items[texts->count] = NULL;
     return EXIT_DONE;
 }
 
+/* Splits the value in place. */
 static int take_pair(struct cli_pairs *pairs, const struct cli_option_info *option,
                      char *value)
 {
     char *equals = strchr(value, '=');
     if (equals == NULL || equals == value) return refuse(option->name, option->value);
-    if (pairs->count == CLI_PAIRS_MAX) return refuse_repetition(option);
+    if (pairs->count == CLI_PAIRS_MAX) {
+        fprintf(rk_stderr(), "rukun: %s can be given at most %d times\n", option->name,
+                CLI_PAIRS_MAX);
+        return EXIT_USAGE;
+    }
     *equals = '\0';
     pairs->items[pairs->count++] = (rukun_header){value, equals + 1};
     return EXIT_DONE;

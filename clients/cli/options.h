@@ -64,7 +64,7 @@ struct cli_pairs {
 };
 
 struct cli_texts {
-    const char *items[CLI_PAIRS_MAX + 1]; /* ends with NULL */
+    const char **items; /* ends with NULL; NULL if there are none; owned */
     int count;
 };
 

@@ -276,3 +276,12 @@ def test_lines_and_other_options(shell):
 def test_put_many_advises_no_option_that_it_lacks(shell):
     done = shell.run("rukun", "cache", "put-many", '{"a": }')
     assert done.returncode != 0 and "JSON" in done.stderr and "--text" not in done.stderr
+
+
+def test_any_number_of_tags_is_invalidated(shell):
+    cache = "--cache", shell.name()
+    assert shell.run("rukun", "cache", "put", "k", "1", "--ttl", "1h", "--tag", "t299",
+                     *cache).returncode == 0
+    tags = [f"--tag=t{number}" for number in range(300)]
+    assert shell.run("rukun", "cache", "invalidate", *tags, *cache).returncode == 0
+    assert "absent" in shell.run("rukun", "cache", "delete", "k", *cache).stdout
