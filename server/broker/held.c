@@ -92,6 +92,20 @@ void rk_held_send(struct rk_held *held, const struct rk_request *request,
     done(held, &error);
 }
 
+bool rk_held_send_step(struct rk_held *held, const struct rk_request *request,
+                       uint32_t index, rk_broker_done done)
+{
+    struct rk_request own = *request;
+    struct rk_held_step *step = rk_arena_alloc(&held->arena, sizeof(*step));
+    if (step == NULL) return false;
+    own.deadline_ms = rest_of(held, own.deadline_ms);
+    *step =
+        (struct rk_held_step){.held = held, .index = index, .previous = held->last_step};
+    held->last_step = step;
+    step->id = rk_broker_send(held->set->broker, &own, done, step);
+    return step->id != 0;
+}
+
 static void leave(struct rk_held *held)
 {
     if (held->node.key.size != 0) rk_map_remove(&held->set->open, &held->node);
@@ -122,6 +136,9 @@ void rk_held_fail(struct rk_held *held)
 void rk_held_free(struct rk_held *held)
 {
     rk_broker_abandon(held->set->broker, held->sent_id);
+    for (const struct rk_held_step *step = held->last_step; step != NULL;
+         step = step->previous)
+        rk_broker_abandon(held->set->broker, step->id);
     leave(held);
     rk_arena_fini(&held->arena);
     rk_buf_fini(&held->bytes);

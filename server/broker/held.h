@@ -16,12 +16,21 @@ struct rk_held_set {
     uint64_t wake_ms;   /* for the module's tick */
 };
 
+/* A request that was sent beside others. It lasts as long as `held`. */
+struct rk_held_step {
+    struct rk_held *held;
+    uint32_t index; /* the module's own */
+    uint64_t id;
+    struct rk_held_step *previous;
+};
+
 /* The first member of the module's own struct for one request. */
 struct rk_held {
     struct rk_map_node node;
     struct rk_held_set *set;
     uint64_t number, started_ms;
     uint64_t sent_id;
+    struct rk_held_step *last_step;
     struct rk_buf bytes;
     struct rk_arena arena;
     struct rk_request request; /* a copy, which the module may change */
@@ -41,6 +50,10 @@ struct rk_held *rk_held_find(const struct rk_held_set *set, uint64_t number);
  * context. Without memory, it calls `done` at once with an error. */
 void rk_held_send(struct rk_held *held, const struct rk_request *request,
                   rk_broker_done done);
+/* The same for one of several concurrent requests. `done` gets its struct rk_held_step.
+ * False: there was no memory, and `done` is not called. */
+RK_MUST_CHECK bool rk_held_send_step(struct rk_held *held, const struct rk_request *request,
+                                     uint32_t index, rk_broker_done done);
 
 /* Each of these frees `held`. The reply may borrow from it. */
 void rk_held_respond(struct rk_held *held, const struct rk_reply *reply);

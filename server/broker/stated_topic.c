@@ -9,15 +9,18 @@
 #include "api/rights.h"
 #include "base/slot.h"
 
+enum { LOOKUPS_MAX = 100 }; /* in flight for one request */
+
 struct check {
     struct rk_held held; /* first */
-    uint32_t at;         /* the index of the ID that is being looked up */
+    uint32_t next;       /* the index of the next ID to look up */
+    uint32_t open;       /* lookups in flight */
 };
 
-static void reject(struct check *check)
+static void reject(struct check *check, uint32_t index)
 {
     const struct rk_request *request = &check->held.request;
-    struct rk_slice id = request->ids.items[check->at];
+    struct rk_slice id = request->ids.items[index];
     struct rk_reply error;
     rk_broker_error(&error, request->op, RK_EINVAL, "topic",
                     "topic: message %.*s belongs to another topic", (int)id.size,
@@ -30,24 +33,27 @@ static void on_job(void *context, const struct rk_reply *reply);
 static void check_next(struct check *check)
 {
     const struct rk_request *asked = &check->held.request;
-    struct rk_delivery_id id;
-    /* The engine reports an invalid ID. */
-    while (check->at < asked->ids.count &&
-           rk_delivery_id_parse(&id, asked->ids.items[check->at]) != RK_OK)
-        check->at++;
-    if (check->at == asked->ids.count) {
-        rk_held_continue(&check->held, &rk_stated_topic_module);
-    } else if (id.slot != rk_slot_of_topic(asked->topic)) {
-        reject(check);
-    } else {
+    for (; check->next < asked->ids.count && check->open < LOOKUPS_MAX; check->next++) {
+        struct rk_delivery_id id;
         struct rk_request request;
+        /* The engine reports an invalid ID. */
+        if (rk_delivery_id_parse(&id, asked->ids.items[check->next]) != RK_OK) continue;
+        if (id.slot != rk_slot_of_topic(asked->topic)) {
+            reject(check, check->next);
+            return;
+        }
         rk_request_init(&request, RK_OP_QUEUE_JOB);
-        request.id = asked->ids.items[check->at];
+        request.id = asked->ids.items[check->next];
         request.consistency = RK_CONSISTENCY_LINEARIZABLE;
         request.deadline_ms = asked->deadline_ms;
         RK_SET(&request, ID);
-        rk_held_send(&check->held, &request, on_job);
+        if (!rk_held_send_step(&check->held, &request, check->next, on_job)) {
+            rk_held_fail(&check->held);
+            return;
+        }
+        check->open++;
     }
+    if (check->open == 0) rk_held_continue(&check->held, &rk_stated_topic_module);
 }
 
 /* The engine rejects a message outside the caller's permissions, and says no more. */
@@ -59,16 +65,17 @@ static bool is_mismatch(const struct rk_request *asked, struct rk_slice topic)
 
 static void on_job(void *context, const struct rk_reply *reply)
 {
-    struct check *check = context;
+    const struct rk_held_step *step = context;
+    struct check *check = RK_CONTAINER(step->held, struct check, held);
     const struct rk_request *asked = &check->held.request;
     if (reply->status != RK_OK && reply->status != RK_ENOENT) {
         struct rk_reply error = *reply;
         error.op = asked->op;
         rk_held_respond(&check->held, &error);
     } else if (reply->status == RK_OK && is_mismatch(asked, reply->job->topic)) {
-        reject(check);
+        reject(check, step->index);
     } else {
-        check->at++;
+        check->open--;
         check_next(check);
     }
 }

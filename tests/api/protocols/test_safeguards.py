@@ -38,6 +38,16 @@ def test_the_topic_beside_an_id_must_match(rpc, verb, fields, prefix):
     assert True in rpc.call(operation, topic=mine, ids=[own], **fields).values()
 
 
+def test_the_topic_is_checked_for_each_of_many_ids(rpc):
+    topic = "{many}mine"
+    rpc.call("queue.publish", topic=topic, messages=[{"data": 1}] * 250)
+    ids = [job["id"] for job in rpc.call("queue.consume", topic=topic, max=250)["messages"]]
+    foreign = take(rpc, "{many}other")["id"]
+    for at in 0, 120, 250:
+        assert foreign in rejection(rpc, "queue.ack", topic=topic, ids=[*ids[:at], foreign, *ids[at:]])
+    assert rpc.call("queue.ack", topic=topic, ids=ids)["ack"]
+
+
 @pytest.mark.embedded("Redis has the messages")
 def test_a_matching_topic_costs_no_read(cluster, rpc):
     ids = [take(rpc, "cheap")["id"] for _ in range(40)]
