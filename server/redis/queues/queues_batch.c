@@ -69,7 +69,10 @@ static size_t pack_merging(struct rk_buf *out, const struct rk_args *args,
         bool is_own =
             (i >= RK_ARG_CLIENT && i <= RK_ARG_KEEP_MS) ||
             (is_consume(call) && (i == RK_CONSUME_MAX || i == RK_CONSUME_CONSUMER));
-        rk_pack_text(out, is_own ? RK_SLICE_EMPTY : args->items[i]);
+        if (i == RK_ARG_FINGERPRINT && request->fingerprint != 0)
+            rk_pack_string(out, "1");
+        else
+            rk_pack_text(out, is_own ? RK_SLICE_EMPTY : args->items[i]);
     }
     size_t member_at = out->size;
     rk_pack_uint(out, items.from);
@@ -78,6 +81,7 @@ static size_t pack_merging(struct rk_buf *out, const struct rk_args *args,
     rk_pack_text(out, args->items[RK_ARG_SEQ]);
     rk_pack_uint(out, request->first_unanswered);
     rk_pack_text(out, args->items[RK_ARG_KEEP_MS]);
+    rk_pack_text(out, args->items[RK_ARG_FINGERPRINT]);
     rk_pack_uint(out, !is_consume(call) ? 0 : RK_HAS(request, MAX) ? request->max : 1);
     rk_pack_text(out, is_consume(call) ? args->items[RK_CONSUME_CONSUMER] : RK_SLICE_EMPTY);
     rk_pack_bool(out, true);

@@ -6,7 +6,7 @@
 -- of the topic. Each has the response and the idempotency record that it would have had by itself.
 -- If a fast path declines, as for a retry, the members run one by one.
 --
--- tests/api/redis/test_merged_requests.py compares merged requests with single ones.
+-- tests/api/redis/test_merged_script.py compares merged requests with single ones.
 --- @include "lib/records.lua"
 --- @include "lib/failure.lua"
 
@@ -32,6 +32,7 @@ local function loader(members, last)
         for i = ends[#ends] + 1, last do a[size + 1], size = whole[i], size + 1 end
         for i = #a, size + 1, -1 do a[i] = nil end
         id_adopt(a, whole, at)
+        a[RK_ARG_FINGERPRINT] = whole[at + RK_MEMBER_FINGERPRINT]
         if a[RK_ARG_OP] == 'consume' then
             a[RK_CONSUME_MAX] = whole[at + RK_MEMBER_MAX]
             a[RK_CONSUME_CONSUMER] = whole[at + RK_MEMBER_CONSUMER]

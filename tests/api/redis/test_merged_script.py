@@ -1,4 +1,5 @@
 """Merged requests have the responses and the effects of the same requests in turn."""
+import itertools
 import random
 import re
 
@@ -7,14 +8,14 @@ from api.redis.script_bench import Connection, RedisError
 from api.redis.test_batch_script import BODY, Batched, live_contents, packed, wake_count
 
 ID = slice(4, 8)  # from RK_ARG_CLIENT to RK_ARG_KEEP_MS
-MAX, CONSUMER = 13, 16
+FINGERPRINT, MAX, CONSUMER = 12, 13, 16
 HEAD_SIZES = {"publish": 29, "consume": None, "ack": 21, "nack": 21}
 SETTINGS = [{}, {}, {"messages_max": 6}, {"keep_ms": 60000}, {"in_flight_max": 4},
             {"tenant_in_flight_max": 2}, {"deliveries_max": 1}, {"ttl_ms": 30}]
 
 
 def texts(items):
-    return packed([], items)[:-1]
+    return b"".join(packed([], [item])[:-1] for item in items)
 
 
 def merged(requests):
@@ -22,14 +23,16 @@ def merged(requests):
     keys, first = requests[0]
     size = HEAD_SIZES[first[0]] or len(first)
     head, members = [*first[:size]], b""
-    for at in *range(ID.start, ID.stop), *((MAX, CONSUMER) if first[0] == "consume" else ()):
+    for at in *range(len(head))[ID], *((MAX, CONSUMER) if first[0] == "consume" else ()):
         head[at] = ""
+    head[FINGERPRINT] = head[FINGERPRINT] and 1
     for _, args in requests:
         client, seq, unanswered, keep_ms = args[ID]
         count, consumer = (args[MAX], args[CONSUMER]) if first[0] == "consume" else (0, "")
         members += (bytes([size, len(args) - size]) + texts([client, seq]) + b"\xce" + unanswered.to_bytes(4, "big") +
-                    texts([keep_ms]) + bytes([count]) + texts([consumer]) + b"\xc3")
-    return packed(keys, head + [one for _, args in requests for one in args[size:]]) + members
+                    texts([keep_ms, args[FINGERPRINT]]) + bytes([count]) + texts([consumer]) + b"\xc3")
+    items = [one for _, args in requests for one in args[size:]]
+    return texts(head + items + keys) + bytes([len(keys)]) + members
 
 
 class Bursts(Batched):
@@ -115,7 +118,6 @@ def trace(redis, seed, merges):
     return steps
 
 
-@pytest.mark.full
 def test_merged_requests_agree_with_single_ones(redis):
     for seed in range(2 * len(SETTINGS)):
         expected = trace(redis, seed, merges=False)
@@ -172,3 +174,36 @@ def test_a_full_redis_serves_the_retry_among_merged_publishes(topics):
     rejected, repeated = topics.send()
     assert "OOM" in rejected
     assert repeated[3:] == known
+
+
+def test_each_member_keeps_its_fingerprint(topics):
+    def publish(fingerprints):
+        topics.requests = []
+        for client, fingerprint in zip("ab", fingerprints):
+            topics.fingerprint = (fingerprint,)
+            topics.publish("t", BODY, client=client, seq=1)
+        return topics.send()
+
+    first = publish([7, 8])
+    same, reused = publish([7, 9])
+    assert same == first[0]
+    assert b"already used for another request" in reused[4]
+
+
+@pytest.mark.parametrize("tenant", ["", pytest.param("x", marks=pytest.mark.nightly)])
+def test_the_largest_merged_requests_fit_into_the_stack_of_lua(topics, tenant):
+    def burst(request):
+        topics.requests, seq = [], next(seqs)
+        for number in range(64):
+            request(number, client=f"c{number}", seq=seq, first=seq)
+        return topics.send()
+
+    seqs, taken = itertools.count(1), []
+    for _ in range(7):
+        burst(lambda _, **call: topics.publish("t", *[BODY] * 8, tenant=tenant, **call))
+    for _ in range(2):
+        responses = burst(lambda _, **call: topics.consume("t", max=32, **call))
+        taken += [line[:2] for response in responses for line in response[5:]]
+    acked = burst(lambda number, **call: topics.settle(
+        "ack", "t", *taken[52 * number:52 * number + 52], **call))
+    assert [response[3:] for response in acked] == [[0] * 52] * 64
