@@ -158,7 +158,7 @@ static const char *equivalent(const char *word, size_t size)
         {"--cacert", "set RUKUN_CA"},   {"--cert", "set RUKUN_CERT"},
         {"--key", "set RUKUN_KEY"},     {"--json", "use -o json"},
         {"--format", "use -o json"},    {"--server", "use --endpoints"},
-        {"--host", "use --endpoints"},
+        {"--host", "use --endpoints"},  {"--for", "use --duration"},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         if (is_named(table[i].option, word, size)) return table[i].advice;
