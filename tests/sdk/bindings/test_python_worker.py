@@ -365,7 +365,8 @@ from rukun.worker import Worker
 
 {kind} lifespan(app):
     print("connecting")
-    time.sleep(600)
+    while True:  # Python misses a signal that arrives just before a sleep, until that has ended.
+        time.sleep(0.1)
     yield
 
 app = Worker(lifespan=lifespan)

@@ -112,16 +112,17 @@ def test_a_selection_is_browsed_redriven_and_removed(sdk: Sdk, by: str) -> None:
 def test_empty_pages_do_not_end_a_selection(sdk: Sdk) -> None:
     client, topic = sdk.connect(), sdk.name("topic")
     selected = {"topic": topic, "by": "tenant", "name": "acme"}
-    fill(sdk, topic, 11_000, tenant="acme")
+    count = 11_000 if ENGINE == "embedded" else 100  # Redis does not pass these messages.
+    fill(sdk, topic, count, tenant="acme")
     ids = fill(sdk, topic, 1001, group="g", tenant="acme", delay_ms=LONG_MS)
     client.do("queue.pause", **selected)
-    if ENGINE == "embedded":  # Redis finds them without passing the other messages.
+    if ENGINE == "embedded":
         assert sdk.admin("queue.groups", topic=topic)["groups"] == []
         assert sdk.admin("queue.remove", topic=topic, tenant="acme", state="delayed")["count"] == 0
     assert listed(client, "queue.blocked_groups", topic) == [
         {"group": "g", "id": ids[0], "state": "paused", "tenant": "acme", "messages": 1000}]
     assert client.do("selection.remove", **selected, state="delayed")["count"] == 1001
-    assert sdk.admin("queue.drop", topic=topic)["count"] == 11_000
+    assert sdk.admin("queue.drop", topic=topic)["count"] == count
 
 
 def test_a_blocked_group_shows_its_failure(sdk: Sdk) -> None:
