@@ -27,7 +27,7 @@ ZOOKEEPER = pathlib.Path("/usr/share/java/zookeeper.jar")
 AOF_ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")
 # Debian's rabbitmq-server on the PATH is a wrapper that switches to another user.
 _RABBITMQ = pathlib.Path(shutil.which("rabbitmq-server") or "/").resolve()
-RABBITMQ_BIN = (_RABBITMQ.parent if _RABBITMQ.with_name("rabbitmq-env").exists()
+RABBITMQ_BIN = (_RABBITMQ.parent if (_RABBITMQ.parent / "rabbitmq-env").exists()
                 else pathlib.Path("/usr/lib/rabbitmq/bin"))
 Start = Callable[[pathlib.Path], tuple[list[subprocess.Popen], list[int]]]
 

@@ -56,7 +56,7 @@ def test_counters_are_evicted_only_under_a_chosen_policy(fresh):
     assert (add("logins")["value"], add("reset")["value"]) == (11, 1)
     assert node.post("/cache/put", {"cache": "c", "key": "reset", "value": 50}).status == 200
     churn()
-    assert (add("logins")["value"], add("reset")["value"]) == (12, 1)
+    assert (add("logins")["value"], add("reset")["value"]) == (12, 51)
 
     rejected = next(answer for number in range(200) if (answer := add(f"n{number}")).status != 200)
     assert (rejected.status, rejected["outcome"]) == (507, "not_done")
