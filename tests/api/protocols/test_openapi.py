@@ -344,9 +344,9 @@ def use_job_sets(api):
     topic = next(api.names)
     api.do("queue.configure", topic=topic, keep_ms=LONG_MS)
     for name in "ab":
-        api.do("jobset.open", topic=topic, name=name, origin=1,
+        api.do("jobset.open", topic=topic, name=name, origin=1, tenant="acme",
                **dict.fromkeys(SET_STEPS, {"topic": next(api.names), "data": 1}))
-    api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1}] * 3,
+    api.do("queue.publish", topic=topic, jobset="a", messages=[{"data": 1, "tenant": "acme"}] * 3,
            jobset_keys=list("xyz"))
     api.do("jobset.seal", topic=topic, name="a", digest=1)
     wait_until(lambda: "idle_ms" in api.do("jobset.info", topic=topic, name="b"))
@@ -357,6 +357,10 @@ def use_job_sets(api):
     second, third = api.do("queue.consume", topic=topic, max=2)["messages"]
     api.do("queue.ack", id=second["id"], value_base64="/w==")
     api.do("queue.nack", id=third["id"], dead=True, reason="failed")
+    api.do("queue.job", id=second["message_id"])
+    api.do("queue.pause", topic=topic, group="g")
+    api.do("queue.pause", topic=topic, tenant="globex")
+    wait_until(lambda: "globex" in str(api.do("audit.list")), what="the audit entry")
     api.do("jobset.open", topic=topic, name="a")
     for limit in 1, 3:
         api.do("jobset.results", topic=topic, name="a", limit=limit)

@@ -70,6 +70,7 @@ class Sample:
             "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
             "timezone": "UTC", "on_complete": step, "on_success": step, "on_abort": step,
             "jobset_keys": ["k"], "jobset_hashes": ["0123456789abcdef"], "json_values": ["1"],
+            "other_jobsets": [self.name], "other_topics": [self.name],
             "tags": ["t"], "entries": [{"key": "k", "value": 1}],
         } | self.known
         if self.operation.endswith("subscribe"):
