@@ -42,7 +42,8 @@ CORE_ONLY = {name: "core is deterministic and knows no process" for name in (
 # Places where a banned call is right, each with its reason.
 ALLOWED = {
     ("core/base/alloc.c", name): "it is what everyone else uses" for name in ALLOCATING
-} | {("core/pem/trust.c", "getenv"): "OpenSSL reads the same variables"} | {
+} | {("core/pem/trust.c", "getenv"): "OpenSSL reads the same variables",
+     ("core/base/stretch.c", "getenv"): "only test builds read it, and core never asks"} | {
     ("server/dns/lookup.c", name): "a thread that exits would take its share of the account along"
     for name in ("malloc", "free")
 }

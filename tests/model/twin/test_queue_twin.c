@@ -187,6 +187,18 @@ static void do_consume(struct dice *dice)
         retry_later(dice, &request);
 }
 
+static void follow_ups_fill(struct dice *dice, struct rk_request *request,
+                            struct rk_header *headers)
+{
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        struct rk_message_in *message = &request->messages[i];
+        any_message(dice, message, &headers[i]);
+        message->topic = any_topic(dice);
+        if ((dice->features & SETS) != 0 && once_in(dice, 2)) message->jobset = any_name(dice);
+        RK_SET(request, PUBLISH);
+    }
+}
+
 static void do_settle(struct dice *dice)
 {
     static const enum rk_op ops[] = {
@@ -253,13 +265,7 @@ static void do_settle(struct dice *dice)
         (dice->features & RELAY) != 0) {
         request.messages = follow_ups;
         request.message_count = twin_is_in_burst() ? must_publish : (uint32_t)pick(dice, 3);
-        for (uint32_t i = 0; i < request.message_count; i++) {
-            any_message(dice, &follow_ups[i], &headers[i]);
-            follow_ups[i].topic = any_topic(dice);
-            if ((dice->features & SETS) != 0 && once_in(dice, 2))
-                follow_ups[i].jobset = any_name(dice);
-            RK_SET(&request, PUBLISH);
-        }
+        follow_ups_fill(dice, &request, headers);
     }
     if (request.op == RK_OP_QUEUE_EXTEND) {
         request.visibility_ms = once_in(dice, 4) ? 0 : 100 + pick(dice, 900);
