@@ -44,7 +44,8 @@ def test_the_topic_is_checked_for_each_of_many_ids(rpc):
     ids = [job["id"] for job in rpc.call("queue.consume", topic=topic, max=250)["messages"]]
     foreign = take(rpc, "{many}other")["id"]
     for at in 0, 120, 250:
-        assert foreign in rejection(rpc, "queue.ack", topic=topic, ids=[*ids[:at], foreign, *ids[at:]])
+        mixed = [*ids[:at], foreign, *ids[at:]]
+        assert foreign in rejection(rpc, "queue.ack", topic=topic, ids=mixed)
     assert rpc.call("queue.ack", topic=topic, ids=ids)["ack"]
 
 

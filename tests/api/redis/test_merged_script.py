@@ -12,6 +12,8 @@ FINGERPRINT, MAX, CONSUMER = 12, 13, 16
 HEAD_SIZES = {"publish": 29, "consume": None, "ack": 21, "nack": 21}
 SETTINGS = [{}, {}, {"messages_max": 6}, {"keep_ms": 60000}, {"in_flight_max": 4},
             {"tenant_in_flight_max": 2}, {"deliveries_max": 1}, {"ttl_ms": 30}]
+OPTIONS = [{"priority": 3}, {"group": "g"}, {"delay_ms": 15}, {"tenant": "x"}, {"tenant": "y"},
+           {"publish_id": "p"}]
 
 
 def texts(items):
@@ -29,8 +31,10 @@ def merged(requests):
     for _, args in requests:
         client, seq, unanswered, keep_ms = args[ID]
         count, consumer = (args[MAX], args[CONSUMER]) if first[0] == "consume" else (0, "")
-        members += (bytes([size, len(args) - size]) + texts([client, seq]) + b"\xce" + unanswered.to_bytes(4, "big") +
-                    texts([keep_ms, args[FINGERPRINT]]) + bytes([count]) + texts([consumer]) + b"\xc3")
+        members += b"".join([
+            bytes([size, len(args) - size]), texts([client, seq]), b"\xce",
+            unanswered.to_bytes(4, "big"), texts([keep_ms, args[FINGERPRINT]]), bytes([count]),
+            texts([consumer]), b"\xc3"])
     items = [one for _, args in requests for one in args[size:]]
     return texts(head + items + keys) + bytes([len(keys)]) + members
 
@@ -53,8 +57,8 @@ class Bursts(Batched):
     def send(self):
         requests, self.requests = self.requests, None
         keys = requests[0][0]
-        self.redis.send("EVAL", self.TEXT, len(keys), *keys,
-                        *([merged(requests)] if self.merges else (packed(*one) for one in requests)))
+        arguments = [merged(requests)] if self.merges else [packed(*one) for one in requests]
+        self.redis.send("EVAL", self.TEXT, len(keys), *keys, *arguments)
         count = int(self.redis.file.readline()[1:])
         responses = [self.response() for _ in range(count)]
         if count == len(requests):
@@ -86,22 +90,23 @@ def collect_burst(topics, dice, seqs, deliveries, has_options):
     topics.requests = []
     for call in request_ids(dice, seqs):
         if op == "publish":
-            options = dice.choice([{}] * 6 + [{"priority": 3}, {"group": "g"}, {"delay_ms": 15},
-                                              {"tenant": "x"}, {"tenant": "y"}, {"publish_id": "p"}])
+            options = dice.choice([{}] * len(OPTIONS) + OPTIONS)
             topics.publish("t", *[BODY] * dice.choice([1, 1, 3]), size=dice.choice([1, 9]),
                            **(options if has_options else {}), **call)
         elif op == "consume":
             topics.consume("t", max=dice.choice([1, 1, 3]), **shared, **call)
         else:
             count = min(len(deliveries), dice.choice([1, 1, 2]))
-            topics.settle(op, "t", *([deliveries.pop() for _ in range(count)] or [("m", 1)]), **call)
+            taken = [deliveries.pop() for _ in range(count)]
+            topics.settle(op, "t", *(taken or [("m", 1)]), **call)
 
 
 def trace(redis, seed, merges):
     connection, listener = Connection(redis.port), Connection(redis.port)
     connection("FLUSHALL")
     listener("SUBSCRIBE", "q:wake")
-    topics, dice, seqs, deliveries, steps = Bursts(connection, merges), random.Random(seed), {}, [], []
+    topics, dice = Bursts(connection, merges), random.Random(seed)
+    seqs, deliveries, steps = {}, [], []
     topics.configure("t", **SETTINGS[seed % len(SETTINGS)])
     for step in range(40):
         topics.at(topics.now + dice.choice([0, 1, 10]))
@@ -148,7 +153,7 @@ def test_merged_publishes_share_their_commands(topics, tenant, command):
         topics.publish("t", BODY, tenant=tenant, client=client, seq=1, first=1)
     ids = [response[3] for response in topics.send()]
     assert calls_of(topics.redis, command) == 1
-    assert [topics.publish("t", BODY, client=client, seq=1, first=1)[0] for client in "abcde"] == ids
+    assert ids == [topics.publish("t", BODY, client=one, seq=1, first=1)[0] for one in "abcde"]
     assert topics.info("t")["count"] == 7
 
 

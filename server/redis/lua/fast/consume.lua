@@ -132,7 +132,9 @@ return function(a, last, base, s, waiters, is_waited, members)
     end
     local poppable, wanted = s[RK_SUMMARY_POPPABLE], members and 0 or a[RK_CONSUME_MAX] + 0
     if members then
-        for at = members.from, members.to, RK_MEMBER_END do wanted = wanted + a[at + RK_MEMBER_MAX] end
+        for at = members.from, members.to, RK_MEMBER_END do
+            wanted = wanted + a[at + RK_MEMBER_MAX]
+        end
     end
     if poppable < wanted then wanted = poppable end
     if wanted == 0 then

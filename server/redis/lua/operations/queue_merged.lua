@@ -60,9 +60,9 @@ local function are_new(members, base)
     return true
 end
 
--- Stores each member's part of a fast path's response, and returns the number of its items: the node
--- divides the response, as rk_redis_merging describes. ids: those of a consume's deliveries. The
--- last members get nothing if there are too few.
+-- Stores each member's part of a fast path's response, and returns the number of its items: the
+-- node divides the response, as rk_redis_merging describes. ids: those of a consume's deliveries.
+-- The last members get nothing if there are too few.
 local function divide(members, base, whole, ids)
     local a, head, size = members.whole, ids and RK_TAKEN_END or RK_REPLY_END, #whole
     local step = a[RK_ARG_OP] == 'ack' and RK_RECEIPT_END or RK_MSG_END
@@ -74,7 +74,8 @@ local function divide(members, base, whole, ids)
         if to > size then to = size end
         n = n + 1
         if to > done then
-            local id = to == done + 1 and (ids and ids[to - head] or step == RK_MSG_END and whole[to] or '')
+            local id = to == done + 1 and
+                (ids and ids[to - head] or step == RK_MSG_END and whole[to] or '')
             local value = id and #id == id_size and before .. id .. after
             if not value then
                 value = ids and record_value(a, nil, {unpack(ids, done - head + 1, to - head)}) or
