@@ -11,7 +11,7 @@ import ssl
 import msgpack
 import pytest
 from harness.authority import Authority
-from harness.rukun_cluster import SLOW, RpcError, wait_until
+from harness.rukun_cluster import ENGINE, SLOW, RpcError, wait_until
 
 BOUND = 160 << 20
 LARGE = "v" * 1000000
@@ -84,7 +84,8 @@ def node(fresh):
 def others_are_served(node, door):
     """With large calls, too; and then all is given back."""
     # The buffers keep memory use at the level where a cache starts to evict.
-    call(node, door, "cache.configure", cache="kept", policy="none", bytes_max=1 << 30)
+    if ENGINE == "embedded":
+        call(node, door, "cache.configure", cache="kept", policy="none", bytes_max=1 << 30)
     call(node, door, "cache.put", cache="kept", key="other", value=LARGE)
     assert call(node, door, "cache.get", cache="kept", key="other")["value"] == LARGE
     assert resident(node) < BOUND
