@@ -5,7 +5,7 @@ from api.protocols.test_api_calls import unique
 from api.sets import test_job_sets
 from api.sets.test_job_set_life import outlives_its_keep
 from api.sets.test_job_sets import JobSet
-from harness.rukun_cluster import Rpc
+from harness.rukun_cluster import Rpc, wait_until
 
 rpc = test_job_sets.rpc
 
@@ -73,7 +73,8 @@ def test_the_earliest_of_many_jobs_keeps_the_name(rpc: Rpc) -> None:
     rpc.call("queue.ack", ids=[job["id"] for job in others])
     assert not jobs.call("open")["created"]
     rpc.call("queue.ack", id=first["id"])
-    assert jobs.call("open")["created"]
+    # An open looks jobs up for at most 2 s, and the next one continues with the rest.
+    wait_until(lambda: jobs.call("open")["created"])
 
 
 @pytest.mark.full
