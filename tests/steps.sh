@@ -28,7 +28,7 @@ check                 full    cpu 600 3000
 unit/gcc              default cpu 204 1800
 unit/asan             full    cpu 1300 3600
 model/quick           default cpu 128 1800
-model/seeds           full    cpu 200 1800
+model/seeds           full    cpu 150 1800
 tour/api              default api 122 1200
 tour/sdk              default sdk 92  1200
 smoke                 default api 4   600

@@ -194,7 +194,8 @@ static void follow_ups_fill(struct dice *dice, struct rk_request *request,
         struct rk_message_in *message = &request->messages[i];
         any_message(dice, message, &headers[i]);
         message->topic = any_topic(dice);
-        if ((dice->features & SETS) != 0 && once_in(dice, 2)) message->jobset = any_name(dice);
+        if ((dice->features & SETS) != 0 && once_in(dice, 2))
+            message->jobset = any_name(dice);
         RK_SET(request, PUBLISH);
     }
 }
