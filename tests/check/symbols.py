@@ -12,8 +12,8 @@ import sys
 CORE = ("core/base", "core/api", "core/ring", "core/raft", "core/state", "core/storage",
         "core/cron", "server/host", "server/broker")
 WRITABLE = re.compile(r"^\.(?:data|bss)(?!\.rel\.ro)")
-# Process-wide hooks, which a program sets once before it starts a thread.
-SET_AT_STARTUP = {("librk_base.a", "bare"), ("librk_base.a", "replacement")}
+# Process-wide hooks and the factor of stretch.h, which are set once before a thread starts.
+SET_AT_STARTUP = {("librk_base.a", name) for name in ("bare", "replacement", "factor")}
 
 
 def _nm(path: pathlib.Path, *options: str) -> list[str]:
