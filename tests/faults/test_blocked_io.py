@@ -63,7 +63,7 @@ def test_the_last_lines_outlast_a_stalled_log_thread(
         (thread,) = (task for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
                      if (task / "comm").read_text().strip().endswith("log"))
         with subprocess.Popen([sys.executable, "-c", "from harness.pauses import pause; "
-                               f"pause([{thread.name}], 3)"], cwd=ROOT / "tests/support") as pauser:
+                               f"pause([{thread.name}], 5)"], cwd=ROOT / "tests/support") as pauser:
             wait_until(lambda: "tracing stop" in (thread / "status").read_text()
                        or pauser.poll() is not None)
             if pauser.poll() is not None:
