@@ -56,7 +56,7 @@ end
 
 function pages.hits(client)
     for _, name in ipairs({ "", "-", "a/b c%" }) do
-        local cache = client:cache(name)
+        local cache = client:cache(name ~= "" and name or nil)
         for _, key in ipairs({ "..", "a/b?c#d %41+é", "-", ("é"):rep(256) }) do
             same({ cache:get(key) }, {})
             local version = assert(cache:put(key, name .. key))

@@ -123,7 +123,8 @@ def test_options_and_serializers(db, server, topic, data):
     tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
     with db.connection:
         for options in [dict(id="a", group="g", priority=7, headers={"h": "é"}, tenant="t"),
-                        dict(id="a"), dict(unique="u", unique_until="window"), dict(unique="u"),
+                        dict(id="a", tenant="t"),
+                        dict(unique="u", unique_until="window"), dict(unique="u"),
                         dict(delay=3600), dict(deliver_at=tomorrow), dict(ttl=0.001),
                         dict(fence=5, fence_name="f")]:
             Outbox(serializer=serializer).enqueue(db.connection, topic, data, **options)

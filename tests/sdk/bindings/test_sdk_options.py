@@ -51,7 +51,7 @@ C_EXCEPTIONS = {
     UNREACHED: """
         l*_opts(wait_ms)=* near_opts(stale_ms)=set submit_opts(key_by_data)=* submit_opts(verify)=*
         run_opts(timeout_ms)=*
-        options(deadline_ms)=set options(forward)=* options(lazy)=* options(must_connect)=*
+        options(deadline_ms)=set options(lazy)=* options(must_connect)=*
         options(stale_reads)=* options(unconverted_cache_values)=* options(values)=set
     """,
 }
