@@ -3,7 +3,8 @@
 -- Small requests merge if they differ only in their messages or receipts, their request IDs, and a
 -- consume's `max` and name. The merged request has the messages or receipts of all, and a MEMBER
 -- for each follows it. They share one run of a fast path, or on the general path one read and write
--- of the topic. Each has the response and the idempotency record that it would have had by itself.
+-- of the topic. Each has the response and the idempotency record that it would have had by itself,
+-- except that consumes on a fast path all report how many messages the last one has left.
 -- If a fast path declines, as for a retry, the members run one by one.
 --
 -- tests/api/redis/test_merged_script.py compares merged requests with single ones.
